@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer'
-import { copyBytes, type Entry, versionMin, viewOf } from '@caskade/engine'
+import { copyBytes, type Entry, hasRedoRecords, versionMin, viewOf } from '@caskade/engine'
 import { compareSlices, recordIs, tagIs } from '@caskade/engine/internal'
 
 /*
@@ -187,6 +187,13 @@ export function* decodeRecords(list: Uint8Array): Generator<BackupRecord, undefi
     const { kind, key, bytes, keyEnd, end, tag, expiresAt, stamp, time } = cursor
     yield { kind, key, value: bytes.subarray(keyEnd, end), tag, expiresAt, stamp, time }
   }
+}
+
+/** Whether a list has a collection with redo records, which release 0.6.0 cannot read. */
+export function listsRedoRecords(list: Uint8Array): boolean {
+  for (const cursor = new RecordCursor(list); cursor.next();)
+    if (cursor.kind === 'put' && hasRedoRecords(cursor.tag, list, cursor.keyEnd)) return true
+  return false
 }
 
 /** Splits a list into the records that pass the test, and the others. */

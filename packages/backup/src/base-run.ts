@@ -23,6 +23,7 @@ import {
   type BasePart,
   type BaseSummary,
   type DatabaseSettings,
+  formats,
   multiMasterPrefixes,
   type Repository,
 } from './repository.js'
@@ -199,6 +200,7 @@ export async function scanBase(
           { windows, binding: repository.serializedBindingOf(name) },
           inputBytes,
         )
+        if (part.hasRedo) await repository.raiseFormat(formats.redoRecords)
         await repository.target.put(name, bytes)
         return part
       },

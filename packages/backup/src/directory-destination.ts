@@ -6,11 +6,12 @@ import {
   firstContentOf,
   type IngestRecord,
   openStore,
+  redoManifestVersion,
   type Store,
   versionMin,
 } from '@caskade/engine'
 import { syncDirectory, writeAtomically } from './atomic-file.js'
-import { decodeRecords, splitRecords } from './backup-record-format.js'
+import { decodeRecords, listsRedoRecords, splitRecords } from './backup-record-format.js'
 import { multiMasterRecordTest } from './bucket-layout.js'
 import { BucketSpool } from './bucket-spool.js'
 import { type Destination, type RestorePlan, restoreIndexes } from './destination.js'
@@ -110,6 +111,7 @@ export class DirectoryDestination implements Destination {
             : { key, value, tag, expiresAt, version: stamp }
         }
     }
+    if (lists.some(listsRedoRecords)) await this.#store!.raiseFormat(redoManifestVersion)
     await this.#store!.ingest(ingested(), this.#signal && { signal: this.#signal })
   }
 

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer'
 import { checkSha256, type ObjectBinding, openObject, sealObject, sha256Of } from './backup-object-format.js'
-import { tallyRecords } from './backup-record-format.js'
+import { listsRedoRecords, tallyRecords } from './backup-record-format.js'
 import { encodeRunBlocks, encodeRunEnd, encodeRunStart } from './change-run-format.js'
 import { type PieceChanges, sortChanges } from './change-sort.js'
 import { type CountTimes, countKeys, type KeyCounts } from './key-counts.js'
@@ -28,10 +28,10 @@ export const jobs = {
   async sealPart(input: {
     windows: readonly MergeWindow[]
     binding: SerializedBinding
-  }): Promise<Bytes & { sha256: string } & ReturnType<typeof tallyRecords>> {
+  }): Promise<Bytes & { sha256: string; hasRedo: boolean } & ReturnType<typeof tallyRecords>> {
     const content = concatLists(input.windows.map(mergeWindow))
     const bytes = await sealObject(content, bindingOf(input.binding), 'sync')
-    return { bytes, sha256: sha256Of(bytes), ...tallyRecords(content) }
+    return { bytes, sha256: sha256Of(bytes), hasRedo: listsRedoRecords(content), ...tallyRecords(content) }
   },
 
   async open({

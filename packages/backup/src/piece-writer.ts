@@ -1,11 +1,17 @@
 import { Buffer } from 'node:buffer'
 import { cursorOf, type HistoryChange } from '@caskade/engine'
 import { isEndOfTime } from '@caskade/engine/internal'
-import { type BackupRecord, bytesOfRecord, encodeRecords, pieceStart } from './backup-record-format.js'
+import {
+  type BackupRecord,
+  bytesOfRecord,
+  encodeRecords,
+  listsRedoRecords,
+  pieceStart,
+} from './backup-record-format.js'
 import { codeOf } from './errors.js'
 import type { MultiMasterWriter } from './multi-master-writer.js'
 import { pieceName, type TimelinePoint } from './object-name-format.js'
-import { type DatabaseSettings, multiMasterPrefixes, type Repository } from './repository.js'
+import { type DatabaseSettings, formats, multiMasterPrefixes, type Repository } from './repository.js'
 import type { Source } from './source.js'
 import type { SourceLineage } from './source-lineage.js'
 import type { UnsureSpanWriter } from './unsure-span-writer.js'
@@ -139,11 +145,13 @@ export class PieceWriter {
       const to = lineage.pointAt(Math.min(end, lineage.endOfTimelineAt(from.time + 1)))
       const records = [...(to.time === end ? first : []), ...this.#changes.filter(({ time }) => time <= to.time)]
       const start = from.time === this.chainStart ? pieceStart.beginsChain : pieceStart.followsAnother
+      const list = encodeRecords(records)
+      if (listsRedoRecords(list)) await repository.raiseFormat(formats.redoRecords)
       // Write the multi-master piece first: the next run resumes at the end of the other one.
       await multiMaster.writeUpTo(to)
       await repository.write(
         pieceName(from.time, to.time, to.timeline, from.timeline),
-        Buffer.concat([Uint8Array.of(start), encodeRecords(records)]),
+        Buffer.concat([Uint8Array.of(start), list]),
       )
       this.written = to
       this.#setBuffered(this.#changes.filter(({ time }) => time > to.time))

@@ -64,9 +64,10 @@ export interface BaseSummary extends DatabaseSettings {
 const metadataName = 'repository.json'
 /**
  * Format versions of a backup. With `timelines`, object names may contain timeline ids, which identify the periods
- * between database restarts. With `nestedBuckets`, the settings may satisfy `hasEnclosingBucket`.
+ * between database restarts. With `nestedBuckets`, the settings may satisfy `hasEnclosingBucket`. With
+ * `redoRecords`, collections may have those.
  */
-export const formats = { first: 1, timelines: 2, nestedBuckets: 3 } as const
+export const formats = { first: 1, timelines: 2, nestedBuckets: 3, redoRecords: 4 } as const
 
 interface RepositoryMetadata {
   readonly format: number
@@ -87,6 +88,8 @@ export class Repository implements Disposable {
   readonly #key: BackupKey | undefined
   readonly #keyText: string | undefined
   #databaseId = ''
+  /** The latest call of `raiseFormat`. Calls take turns, or a lower version could overwrite a higher one. */
+  #raising: Promise<unknown> = Promise.resolve()
 
   private constructor(target: Target, key: BackupKey | undefined, keyText: string | undefined) {
     this.#keyText = keyText
@@ -132,9 +135,13 @@ export class Repository implements Disposable {
    * Raises the backup's format version. Call it before writing the first object that needs that version: earlier
    * releases would ignore or misread such objects, and silently restore other records.
    */
-  async raiseFormat(format: number): Promise<void> {
-    const metadata = await this.#readMetadata()
-    if (metadata !== undefined && metadata.format < format) await this.#putMetadata({ ...metadata, format })
+  raiseFormat(format: number): Promise<void> {
+    const raised = this.#raising.then(async () => {
+      const metadata = await this.#readMetadata()
+      if (metadata !== undefined && metadata.format < format) await this.#putMetadata({ ...metadata, format })
+    })
+    this.#raising = raised.catch(() => {})
+    return raised
   }
 
   /** Call it before writing an object with these settings. */

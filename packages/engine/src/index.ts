@@ -25,6 +25,7 @@ export * from './database/collections/collection.js'
 export {
   DamagedCollection,
   decodeHead,
+  hasRedoRecords,
   inSpace,
   noPage,
   pageKey,
@@ -33,6 +34,7 @@ export {
 } from './database/collections/collection-format.js'
 export * from './database/collections/collection-json.js'
 export * from './database/collections/members.js'
+export { isRedoKey, redoKey, redoManifestVersion } from './database/collections/redo-format.js'
 export * from './database/collections/sorted-members.js'
 export * from './database/collections/stored-collections.js'
 export * from './database/collections/stream.js'

@@ -11,7 +11,6 @@ import {
   type Entry,
   type HistoryChange,
   type HistoryPage,
-  isOfCollection,
   LockedError,
   openStore,
   type Store,
@@ -19,7 +18,7 @@ import {
 } from '@caskade/engine'
 import { copyCatalog, hasTemporaryHistory } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
-import { admitCollections } from '../routing/database/collection-gate.js'
+import { admitCopies } from '../routing/database/collection-gate.js'
 import { asRequestError } from '../routing/database/node-env.js'
 import type { LocalMember } from '../routing/member/local-member.js'
 import type { Router } from '../routing/router.js'
@@ -147,7 +146,7 @@ export class ClusterCheckpoint {
         expiresAt,
         version,
       }))
-      if (ingested.some(({ tag }) => isOfCollection(tag))) admitCollections({ store, localMember: undefined })
+      admitCopies({ store, localMember: undefined }, ingested)
       if (ingested.length > 0) await store.ingest(ingested, { signal })
       if (after !== undefined) await this.#checkSpace(store, after)
       const { latest } = await history.read({ signal })
@@ -204,7 +203,7 @@ function applyChange(store: Store, change: HistoryChange, listedUpTo: Uint8Array
       'the backup may be inconsistent, because the cluster reported a possible loss of writes while it ran: ' +
         'run it again',
     )
-  if (type === 'put' && isOfCollection(tag)) admitCollections({ store, localMember: undefined })
+  if (type === 'put') admitCopies({ store, localMember: undefined }, [change])
   if (type === 'deleteRange') store.deleteRangeSync({ gte: key, ...(value.length > 0 && { lt: value }) })
   else if (listedUpTo !== undefined && Buffer.compare(key, listedUpTo) > 0) return
   else if (type === 'put') store.putSync(key, value, { tag, expiresAt, version })

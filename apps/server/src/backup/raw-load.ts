@@ -1,7 +1,7 @@
 import { isOfCollection, isPageKey } from '@caskade/engine'
 import { kindOf } from '@caskade/engine/internal'
 import type { Operation } from '../keyspace/operations.js'
-import { admitCollections } from '../routing/database/collection-gate.js'
+import { admitCopies } from '../routing/database/collection-gate.js'
 import { WriteSteps, writeOrSplit } from '../routing/database/write-steps.js'
 import type { Requester } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
@@ -26,7 +26,7 @@ export const putOf = (key: Buffer, value: Buffer, tag: number, expiresAt: number
  * its siblings, latest first. They replace the key's existing siblings, so the call is idempotent.
  */
 export async function loadRecords(router: Router, puts: readonly Operation[]): Promise<void> {
-  if (puts.some(({ tag }) => isOfCollection(tag))) admitCollections(router)
+  admitCopies(router, puts)
   const operations: Operation[] = []
   let siblings: Operation[] = []
   for (const put of puts) {

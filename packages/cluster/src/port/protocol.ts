@@ -53,6 +53,8 @@ export const gates = {
     protocol: 12,
     text: 'Indexes find records whichever client wrote them, and compare long values exactly.',
   },
+  /** The pages of collections may have redo records. */
+  redoRecords: { protocol: 12, text: 'A small change to a large hash, set or sorted set writes no whole pages.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -758,10 +758,10 @@ export interface Store extends AsyncDisposable {
    */
   raiseFormat(version?: 2 | 3 | 4 | 5 | 6 | 7 | 8): Promise<void>
   /**
-   * Synchronously raises the directory's format to 2, like `raiseFormat`. It may be called inside `atomic`. Absent if
+   * Synchronously raises the directory's format, like `raiseFormat`. It may be called inside `atomic`. Absent if
    * the store has no files.
    */
-  raiseFormatSync?(): void
+  raiseFormatSync?(version?: 2 | 8): void
   /**
    * Whether the directory's on-disk format version is 2 or higher (see `raiseFormat`). Absent if the store has no
    * files.

@@ -728,9 +728,9 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.live.raiseFormat(version)
   }
 
-  raiseFormatSync(): void {
+  raiseFormatSync(version?: 2 | 8): void {
     this.admitWrite()
-    this.live.raiseFormat()
+    this.live.raiseFormat(version)
   }
 
   get isFormatRaised(): boolean {

@@ -9,9 +9,11 @@ import {
   type EncryptionOptions,
   fileKeys,
   firstContentOf,
+  hasRedoRecords,
   inspectFile,
   isOfCollection,
   openStore,
+  redoManifestVersion,
   repairStore,
   type Store,
   type StoreKind,
@@ -267,6 +269,7 @@ async function copyRecords(source: Store, target: Store): Promise<number> {
     if (!recordIs('copied', { key, tag })) continue
     if (recordIs('counted', { key, tag })) records++
     if (isOfCollection(tag) && target.isFormatRaised === false) await target.raiseFormat()
+    if (hasRedoRecords(tag, value)) await target.raiseFormat(redoManifestVersion)
     const written = version < versionMin ? { writtenAt } : { version }
     batch.push({ type: 'put', key, value, expiresAt, tag, ...written })
     bytes += key.length + value.length

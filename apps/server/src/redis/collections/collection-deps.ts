@@ -1,7 +1,7 @@
 import { randomFillSync } from 'node:crypto'
 import { defaultPageBytes } from '@caskade/engine'
 import { PageCache } from '@caskade/engine/internal'
-import { admitCollections } from '../../routing/database/collection-gate.js'
+import { admitCollections, admitRedo } from '../../routing/database/collection-gate.js'
 import type { Router } from '../../routing/router.js'
 import { CollectionPool } from './collection-pool.js'
 import { LeaderBudget } from './leader-budget.js'
@@ -22,6 +22,8 @@ export interface CollectionDeps {
   newId(): Buffer
   /** Call before creating a collection. Throws if the cluster protocol does not allow collections yet. */
   admit(): void
+  /** See `CollectionPlace.admitRedo`. */
+  admitRedo(): boolean
   /**
    * Wakes the background task that deletes orphaned B-tree pages. Call after a command has left pages that no
    * collection references.
@@ -33,6 +35,7 @@ export const collectionDeps = (random: () => number, router: Router, cacheBytes 
   ...localCollectionDeps(random, cacheBytes),
   budget: new LeaderBudget(router),
   admit: () => admitCollections(router),
+  admitRedo: () => admitRedo(router),
   reportGarbage: () => router.garbage.wake(),
 })
 
@@ -43,7 +46,7 @@ export const collectionDeps = (random: () => number, router: Router, cacheBytes 
 export function localCollectionDeps(
   random: () => number,
   cacheBytes: number,
-): Omit<CollectionDeps, 'budget' | 'admit' | 'reportGarbage'> {
+): Omit<CollectionDeps, 'budget' | 'admit' | 'admitRedo' | 'reportGarbage'> {
   const cache = new PageCache(cacheBytes)
   const pool = new CollectionPool(cache)
   return {

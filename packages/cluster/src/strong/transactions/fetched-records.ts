@@ -4,8 +4,10 @@ import {
   decodeHead,
   hiddenSpace,
   inSpace,
+  isRedoKey,
   pageKey,
   pageNumberOf,
+  redoKey,
 } from '@caskade/engine'
 import { pagesPrefix } from '@caskade/engine/internal'
 import { keyText } from '../journal/pending-writes.js'
@@ -116,7 +118,8 @@ export class FetchedRecords {
     const count = this.#bytes - this.usedBytes < this.#aheadBytesMax ? near : 1
     const [prefix, pageNumber] = [inSpace(key, hiddenSpace.page), pageNumberOf(key)]
     const first = pageNumber - (pageNumber % count)
-    const keys = Array.from({ length: count }, (_, i) => pageKey(prefix, first + ((pageNumber + i) % count)))
+    const keyOf = isRedoKey(key) ? redoKey : pageKey
+    const keys = Array.from({ length: count }, (_, i) => keyOf(prefix, first + ((pageNumber + i) % count)))
     this.#add({ kind: 'pages', keys: keys.filter((each) => !this.has(nameOf(each))) })
   }
 

@@ -5,13 +5,14 @@ import {
   inSpace,
   pageKey,
   pageNumberOf,
+  redoKey,
   storedCollection,
 } from '@caskade/engine'
 import type { CommandView } from '../journal/command-view.js'
 
 /*
  * Chooses which B-tree pages of a collection a partition sends along with a record that a transaction has requested
- * (transactions.md, rule 13).
+ * (transactions.md, rule 13). Their redo records go with them.
  */
 
 /** A collection's root record is sent together with all its B-tree pages if there are at most this many. */
@@ -29,6 +30,9 @@ function allPages(collection: Collection, pagesMax: number): number[] | undefine
   return pages
 }
 
+const keysOf = (prefix: Uint8Array, pages: readonly number[], hasRedo: boolean): Uint8Array[] =>
+  pages.flatMap((page) => (hasRedo ? [pageKey(prefix, page), redoKey(prefix, page)] : [pageKey(prefix, page)]))
+
 /**
  * Returns the keys of the B-tree pages to send with a record, if it is a collection's root record: all pages, or those
  * at both ends of its trees.
@@ -38,7 +42,7 @@ export function pagesWith(view: CommandView, key: Uint8Array, record: BorrowedRe
   const prefix = collection?.pagesPrefix
   if (collection === undefined || prefix === undefined) return []
   const pages = allPages(collection, firstPagesMax) ?? collection.trees.flatMap((tree) => tree.endPages())
-  return pages.map((page) => pageKey(prefix, page))
+  return keysOf(prefix, pages, collection.hasRedo)
 }
 
 /**
@@ -52,5 +56,5 @@ export function pagesNear(view: CommandView, wanted: Uint8Array, pagesMax: numbe
   const first = Math.max(1, pageNumberOf(wanted) - nearPages)
   const pages =
     (collection && allPages(collection, pagesMax)) ?? Array.from({ length: 2 * nearPages }, (_, i) => first + i)
-  return pages.map((page) => pageKey(inSpace(wanted, hiddenSpace.page), page))
+  return keysOf(inSpace(wanted, hiddenSpace.page), pages, collection?.hasRedo === true)
 }

@@ -4,6 +4,7 @@ import { u32At, writeU32 } from '../../bytes/bytes.js'
 import { copyBytes, FastBuffer } from '../../bytes/copy-bytes.js'
 import { slotOfKey } from '../../bytes/key-slot.js'
 import { CaskadeError } from '../../errors/errors.js'
+import { valueTag } from '../../interface/value-tag.js'
 import {
   hiddenPrefix,
   hiddenPrefixBytes,
@@ -24,7 +25,8 @@ import {
  * Numbers without a size are varints. The others are little-endian.
  */
 
-const format = 1
+/** The versions of a head record. Only pages under one of version 2 may have redo records: see redo-format.ts. */
+const formats = { plain: 1, withRedo: 2 } as const
 const signBit = 1 << 31
 export const idBytes = 8
 export const linkBytes = 8
@@ -76,16 +78,16 @@ export const damagedCollection = (what: string): CaskadeError =>
 
 const varintBytes = (value: number): number => (value < 128 ? 1 : Math.ceil((32 - Math.clz32(value)) / 7))
 
-function writeVarint(bytes: Uint8Array, at: number, value: number): number {
+export function writeVarint(bytes: Uint8Array, at: number, value: number): number {
   for (; value > 127; value >>>= 7) bytes[at++] = value | 128
   bytes[at] = value
   return at + 1
 }
 
 /** Offset just after the varint that `readVarint` read last. */
-let varintEnd = 0
+export let varintEnd = 0
 
-function readVarint(bytes: Uint8Array, at: number): number {
+export function readVarint(bytes: Uint8Array, at: number): number {
   let value = bytes[at++]!
   if (value > 127) {
     value &= 127
@@ -229,8 +231,9 @@ export function writeHeadStart(
   nextPage: number,
   id: Uint8Array,
   idStart: number,
+  hasRedo: boolean,
 ): number {
-  bytes[0] = format
+  bytes[0] = hasRedo ? formats.withRedo : formats.plain
   const attributesEnd = copyBytes(attributes, 0, attributesLength, bytes, writeVarint(bytes, 1, attributesLength))
   const at = writeVarint(bytes, attributesEnd, nextPage)
   return nextPage === 0 ? at : copyBytes(id, idStart, idStart + idBytes, bytes, at)
@@ -253,10 +256,17 @@ export function writeTree(bytes: Uint8Array, start: number, tree: TreeRoot, leaf
  */
 export const headParts = { attributesStart: 0, attributesEnd: 0, nextPage: 0, idStart: 0, leafStart: 0 }
 
+/**
+ * Whether a record is the head of a collection whose pages may have redo records, which release 0.6.0 cannot read. Its
+ * value begins at `bytes[start]`.
+ */
+export const hasRedoRecords = (tag: number, bytes: Uint8Array, start = 0): boolean =>
+  tag >= valueTag.hash && tag < valueTag.page && bytes[start] === formats.withRedo
+
 export function readHeadStart(bytes: Uint8Array, start: number, end: number): number {
-  if (start === end || bytes[start] !== format)
+  if (start === end || (bytes[start] !== formats.plain && bytes[start] !== formats.withRedo))
     throw damagedCollection(
-      `its head record has format version ${bytes[start]}, but this release supports only ${format}`,
+      `its head record has format version ${bytes[start]}, but this release supports only 1 and 2`,
     )
   headParts.attributesStart = skipBytes(readVarint(bytes, start + 1), end)
   headParts.attributesEnd = varintEnd

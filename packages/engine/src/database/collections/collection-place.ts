@@ -36,6 +36,12 @@ export interface CollectionPlace {
    */
   onPage?(count?: number): void
   /**
+   * Called before a large collection is written. Returns whether its pages may get redo records, and if so has locked
+   * out the releases that cannot read those.
+   * @default undefined (whole pages are written)
+   */
+  admitRedo?(): boolean
+  /**
    * Page cache shared between collections, which must then be closed after use.
    * @default undefined (each collection has a private cache)
    */

@@ -6,6 +6,7 @@ import {
   copyOf,
   damagedCollection,
   emptyRoot,
+  hasRedoRecords,
   headBytesMax,
   headParts,
   idAt,
@@ -58,6 +59,9 @@ const deletedPagesMax = 256
  */
 const movedBytesPerPage = 512
 const movedBytesMax = 4 << 20
+
+/** A collection that has had fewer pages gets no redo records. A write group changes most of them anyway. */
+const redoPagesMin = 32
 
 const scratch = new Scratch()
 
@@ -117,6 +121,7 @@ export class Collection {
     let at = readHeadStart(bytes, record.valueStart, valueEnd)
     this.#setAttributes(bytes, headParts.attributesStart, headParts.attributesEnd)
     if (headParts.nextPage !== 0) pages.open(headParts.nextPage, bytes, headParts.idStart, versionOf(record))
+    pages.hasRedo = hasRedoRecords(this.tag, bytes, record.valueStart)
     for (let i = 0; i < this.#roots.length; i++) {
       const root = this.#roots[i]!
       if (at === valueEnd) throw damagedCollection('its head record lacks a tree')
@@ -178,6 +183,11 @@ export class Collection {
     return this.#pages.nextPage === 0 ? undefined : this.#pages.prefix
   }
 
+  /** Whether some of the collection's pages may have redo records. */
+  get hasRedo(): boolean {
+    return this.#pages.hasRedo
+  }
+
   // Access to pages by number
 
   get pageBytes(): number {
@@ -226,9 +236,9 @@ export class Collection {
 
   // Writing changes to the store, and deleting or copying the collection
 
-  /** Number of pages that `save` would delete. */
+  /** Number of pages and redo records that `save` would delete. */
   get removedPages(): number {
-    return this.#pages.removed.length
+    return this.#pages.removed.length + this.#pages.removedRedo.length
   }
 
   /**
@@ -243,7 +253,8 @@ export class Collection {
       // that record.
       for (let i = 0; i < this.trees.length; i++)
         if (this.trees[i]!.headBytes > 0) this.trees[i]!.cursor.moveLeafOutOfHead()
-      pages.write(!isDeleted)
+      // Lists and streams change at their ends, where pages are soon full or gone.
+      pages.write(!isDeleted, pages.nextPage > redoPagesMin && this.type !== 'list' && this.type !== 'stream')
     }
     if (!isDeleted) this.#writeHead()
     else {
@@ -259,7 +270,15 @@ export class Collection {
     const bytes = scratch.withCapacity(
       headBytesMax + attributesLength + trees[0]!.headBytes + (trees[1]?.headBytes ?? 0),
     )
-    let at = writeHeadStart(bytes, this.attributeBytes, attributesLength, pages.nextPage, pages.key, idAt)
+    let at = writeHeadStart(
+      bytes,
+      this.attributeBytes,
+      attributesLength,
+      pages.nextPage,
+      pages.key,
+      idAt,
+      pages.hasRedo,
+    )
     for (let i = 0; i < trees.length; i++) {
       const length = trees[i]!.headBytes
       const leaf = pages.find(leafInHead(i))
@@ -326,6 +345,7 @@ export class Collection {
       other.attributes = this.attributes
       if (prefix !== undefined)
         other.#pages.begin(isTransferred ? prefix.subarray(idAt) : place.newId(), pages.nextPage)
+      other.#pages.hasRedo = isTransferred && pages.hasRedo
       for (const [i, root] of this.#roots.entries()) {
         Object.assign(other.#roots[i]!, root)
         if (root.root < 0) other.#pages.set(root.root, pages.copyOf(root.root))

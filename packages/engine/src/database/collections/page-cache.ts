@@ -1,6 +1,7 @@
 import { u32At } from '../../bytes/bytes.js'
 import type { Batches } from '../../interface/batches.js'
 import { idInHead } from './collection-format.js'
+import { PageImages } from './page-images.js'
 import { PageLoads } from './page-loads.js'
 import { PageMemory } from './page-memory.js'
 
@@ -54,6 +55,7 @@ export class PageCache {
   changedBytes = 0
   readonly #bytesMax: number
   #memory: PageMemory | undefined
+  #images: PageImages | undefined
   #generations = 0
   #earlierEvictions = 0
   /**
@@ -74,6 +76,11 @@ export class PageCache {
   get memory(): PageMemory {
     this.#memory ??= new PageMemory(this.#bytesMax)
     return this.#memory
+  }
+
+  get images(): PageImages {
+    this.#images ??= new PageImages()
+    return this.#images
   }
 
   get stats(): PageCacheStats {

@@ -25,9 +25,16 @@ const nextAt = -4
  * resets it to 0 when its hand passes the page.
  */
 const usedAt = -3
+/** Header field: whether the page is pinned in the lowest bit, and its `pageState` in the others. */
 const pinnedAt = -2
 /** Header field: number of entries in the page's search index, or 0 if the page has no index. */
 const indexedAt = -1
+
+/**
+ * How a cached page is stored. `plain` and `rewritten` pages have no redo record, but the latter were written while they
+ * were cached, so they will probably change again.
+ */
+export const pageState = { plain: 0, rewritten: 2, redone: 4 } as const
 
 /**
  * Default capacity of the memory block that holds a cached page, in bytes. A 1 KiB page can grow slightly past its
@@ -105,11 +112,20 @@ export class PageMemory {
   }
 
   isPinned(page: number): boolean {
-    return this.words[(page >> 2) + pinnedAt] !== 0
+    return (this.words[(page >> 2) + pinnedAt]! & 1) !== 0
   }
 
   setPinned(page: number, isPinned: boolean): void {
-    this.words[(page >> 2) + pinnedAt] = isPinned ? 1 : 0
+    this.words[(page >> 2) + pinnedAt] = this.stateOf(page) | (isPinned ? 1 : 0)
+  }
+
+  stateOf(page: number): number {
+    return this.words[(page >> 2) + pinnedAt]! & ~1
+  }
+
+  /** Sets the `pageState` of a page that equals its stored form, and unpins it. */
+  setStored(page: number, state: number): void {
+    this.words[(page >> 2) + pinnedAt] = state
   }
 
   /**
@@ -193,7 +209,7 @@ export class PageMemory {
     )
     this.bytes.copyWithin(moved, page, page + length)
     this.setLength(moved, length)
-    this.setPinned(moved, this.isPinned(page))
+    this.words[(moved >> 2) + pinnedAt] = this.words[word + pinnedAt]!
     this.free(page)
     return moved
   }
@@ -253,7 +269,7 @@ export class PageMemory {
       }
       const word = page >> 2
       const next = page + words[word + sizeAt]!
-      if (words[word + pinnedAt] !== 0 || words[word + usedAt] === this.#round) first = next
+      if ((words[word + pinnedAt]! & 1) !== 0 || words[word + usedAt] === this.#round) first = next
       else if (words[word + usedAt] !== 0 && secondChances-- > 0) {
         words[word + usedAt] = 0
         first = next

@@ -17,10 +17,29 @@ import {
 } from './collection-format.js'
 import type { CollectionPlace } from './collection-place.js'
 import { PageCache } from './page-cache.js'
+import { noImage } from './page-images.js'
 import { pageNotLoaded } from './page-loads.js'
-import { defaultPageCapacity, type PageMemory } from './page-memory.js'
+import { defaultPageCapacity, type PageMemory, pageState } from './page-memory.js'
+import {
+  applyEdits,
+  beginRedo,
+  edits,
+  encodeEdits,
+  hasRedoMark,
+  redoBytesMax,
+  redoMark,
+  writeRedoSuffix,
+} from './redo-format.js'
+import { Scratch } from './scratch.js'
 
 const fewPages = 32
+/** A redo record may be this many times shorter than its page. Near this ratio, the fewest bytes are written. */
+const redoRatio = 4
+
+/** Holds a page while its redo record is applied, or while it is written with `redoMark`. */
+const scratch = new Scratch()
+
+type PageBytes = Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'>
 
 /**
  * Returns the cost of reading or writing a B-tree page of this size: 1, plus 1 for each 4 KiB. The cost is passed to
@@ -39,6 +58,9 @@ export const leafInHead = (tree: number): number => ~tree
  * cache on demand and modified in place. Dirty pages stay pinned until `write` stores them. After the first change,
  * other commands cannot use the cached pages until `mark` has recorded the collection's new version.
  *
+ * Of a page that keeps changing, only the changes are written, to its redo record. The cache has a copy of that record
+ * under the negated generation. If the copy has been evicted, the whole page is written again.
+ *
  * Unless stated otherwise, methods take a page number and return the page's address in `memory`.
  */
 export class Pages {
@@ -50,9 +72,13 @@ export class Pages {
   /** Next page number to allocate. 0 if the collection has never had a page, and therefore has no id. */
   nextPage = 0
   /** Reusable buffer for page keys. It always holds the collection's id, at `idAt`. */
-  readonly key: Uint8Array = new Uint8Array(ownerKeyBytes + pageNumberBytesMax)
+  readonly key: Uint8Array = new Uint8Array(ownerKeyBytes + pageNumberBytesMax + 1)
   /** Numbers of removed pages that are still in the store. `write` deletes them. */
   removed: number[] = []
+  /** Those of the `removed` pages that may have a redo record. */
+  removedRedo: number[] = []
+  /** Whether any page may have a redo record. */
+  hasRedo = false
   /** The number that, together with a page number, identifies this collection's pages in the `PageCache`. */
   generation = 0
   readonly #storedKey: () => Uint8Array
@@ -65,6 +91,8 @@ export class Pages {
   #isMarked = false
   readonly #leaves = [0, 0]
   readonly #dirty: number[] = []
+  /** For each dirty page, its address in `PageImages`, or `noImage`. */
+  readonly #images: number[] = []
 
   /** `storedKey` returns the collection's full key in the store. */
   constructor(place: CollectionPlace, storedKey: () => Uint8Array) {
@@ -99,12 +127,18 @@ export class Pages {
 
   /** Discards unwritten changes, and resets this object for reuse. */
   close(): void {
-    while (this.#dirty.length > 0) this.#drop(this.#dirty.pop()!)
+    for (; this.#dirty.length > 0; this.#popDirty()) this.#drop(this.#dirty.at(-1)!)
     this.#drop(leafInHead(0))
     this.#drop(leafInHead(1))
     if (this.removed.length > 0) this.removed = []
+    if (this.removedRedo.length > 0) this.removedRedo = []
     this.nextPage = this.#firstNew = 0
-    this.#hasSlot = this.#isMarked = false
+    this.#hasSlot = this.#isMarked = this.hasRedo = false
+  }
+
+  #popDirty(): void {
+    this.#dirty.pop()
+    if (this.#images.pop() !== noImage) this.cache.images.release()
   }
 
   // Finding pages in the cache, and loading them from the store
@@ -127,6 +161,7 @@ export class Pages {
     const { bytes, valueStart, valueEnd } = this.#borrow(number)
     const page = this.memory.add(this.generation, number, Math.max(defaultPageCapacity, valueEnd - valueStart))
     this.#fill(page, bytes, valueStart, valueEnd)
+    if (bytes === scratch.bytes) this.memory.setStored(page, pageState.redone)
     return page
   }
 
@@ -151,7 +186,7 @@ export class Pages {
   }
 
   /** Returns a page's bytes without adding the page to the cache. The result is valid until the next call. */
-  peek(number: number): Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'> {
+  peek(number: number): PageBytes {
     const page = number < 0 ? this.at(number) : this.memory.peek(this.generation, number)
     if (page === 0) return this.#borrow(number)
     this.place.onPage?.(pagesFor(this.memory.lengthOf(page)))
@@ -165,17 +200,33 @@ export class Pages {
   }
 
   /**
-   * Reads a page from the store. Throws `pageNotLoaded` if the request should wait for an asynchronous read instead.
+   * Reads a page from the store. If it has a redo record, the result is in `scratch`. Throws `pageNotLoaded` if the
+   * request should wait for an asynchronous read instead.
    */
-  #borrow(number: number): BorrowedRecord {
+  #borrow(number: number): PageBytes {
     if (this.cache.loads.mayWait && this.startLoading(number)) throw pageNotLoaded
     this.cache.misses++
+    const record = this.#borrowRecord(this.#keyEnd(number))
+    if (record === undefined) throw damagedCollection(`page ${number} is missing`)
+    const { bytes, valueStart, valueEnd } = record
+    this.place.onPage?.(pagesFor(valueEnd - valueStart))
+    if (!hasRedoMark(bytes, valueStart, valueEnd)) return record
+    const page = scratch.withCapacity(valueEnd - valueStart + redoBytesMax)
+    const length = copyBytes(bytes, valueStart + redoMark.length, valueEnd, page, 0)
+    const redo = this.#borrowRecord(this.#redoKeyEnd(number))
+    if (redo === undefined) throw damagedCollection(`the redo record of page ${number} is missing`)
+    return {
+      bytes: page,
+      valueStart: 0,
+      valueEnd: applyEdits(page, length, redo.bytes, redo.valueStart, redo.valueEnd),
+    }
+  }
+
+  #borrowRecord(keyEnd: number): BorrowedRecord | undefined {
     // Always verify the checksum: the page stays cached, and a later command could write a corrupt page back with a
     // valid checksum.
-    const record = borrowPlain(this.place.hidden, this.key, 0, this.#keyEnd(number), false)
-    if (record === undefined || kindOf(record.tag) !== 'page') throw damagedCollection(`page ${number} is missing`)
-    this.place.onPage?.(pagesFor(record.valueEnd - record.valueStart))
-    return record
+    const record = borrowPlain(this.place.hidden, this.key, 0, keyEnd, false)
+    return record !== undefined && kindOf(record.tag) === 'page' ? record : undefined
   }
 
   /**
@@ -183,11 +234,14 @@ export class Pages {
    * `PageLoads.startLoading`.
    */
   startLoading(number: number): boolean {
-    return (
-      number > 0 &&
-      this.memory.peek(this.generation, number) === 0 &&
-      this.cache.loads.startLoading(this.key, this.#keyEnd(number))
-    )
+    if (number <= 0 || this.memory.peek(this.generation, number) !== 0) return false
+    const { loads } = this.cache
+    const isLoading = loads.startLoading(this.key, this.#keyEnd(number))
+    return (this.hasRedo && loads.startLoading(this.key, this.#redoKeyEnd(number))) || isLoading
+  }
+
+  #redoKeyEnd(number: number): number {
+    return writeRedoSuffix(this.key, this.#keyEnd(number))
   }
 
   #keyEnd(number: number): number {
@@ -219,6 +273,8 @@ export class Pages {
     memory.setPinned(page, true)
     this.cache.changedBytes += memory.lengthOf(page)
     this.#dirty.push(number)
+    const isPlain = memory.stateOf(page) === pageState.plain
+    this.#images.push(isPlain ? noImage : this.cache.images.add(memory.bytes, page, memory.lengthOf(page)))
     this.place.onPage?.()
     return page
   }
@@ -269,7 +325,10 @@ export class Pages {
 
   /** Replaces a page's entire content, without reading the old content from the store. */
   set(number: number, source: Uint8Array): void {
-    if (number > 0 && this.find(number) === 0) this.memory.add(this.generation, number, defaultPageCapacity)
+    if (number > 0 && this.find(number) === 0) {
+      if (this.#mayHaveRedo(number)) this.removedRedo.push(number)
+      this.memory.add(this.generation, number, defaultPageCapacity)
+    }
     this.#fill(this.splice(number, 0, 0, source.length), source, 0, source.length)
   }
 
@@ -282,8 +341,15 @@ export class Pages {
 
   remove(number: number): void {
     this.#markChanged()
+    if (this.#mayHaveRedo(number)) this.removedRedo.push(number)
     this.#drop(number)
     if (number > 0 && number < this.#firstNew) this.removed.push(number)
+  }
+
+  #mayHaveRedo(number: number): boolean {
+    if (!this.hasRedo || number < 0 || number >= this.#firstNew) return false
+    const page = this.memory.peek(this.generation, number)
+    return page === 0 || this.memory.stateOf(page) === pageState.redone
   }
 
   /**
@@ -295,6 +361,7 @@ export class Pages {
     if (numbers.length > fewPages && dirty.length <= fewPages && !dirty.some((each) => numbers.includes(each))) {
       this.#markChanged()
       this.removed.push(...numbers)
+      if (this.hasRedo) this.removedRedo.push(...numbers.filter((number) => this.#mayHaveRedo(number)))
     } else for (const number of numbers) this.remove(number)
   }
 
@@ -313,6 +380,8 @@ export class Pages {
     this.key.set(this.place.newId(), idAt)
     this.#firstNew = 0
     this.removed = []
+    this.removedRedo = []
+    this.hasRedo = false
   }
 
   // Writing pages to the store
@@ -320,24 +389,64 @@ export class Pages {
   /**
    * Writes each dirty B-tree page once, and deletes the removed pages. `hasHead` is `false` if the collection itself is
    * being deleted. The owner record, which maps the collection's id back to its key, is created with the first pages
-   * and deleted with the collection.
+   * and deleted with the collection. `wantsRedo` says whether the collection would gain from redo records.
    */
-  write(hasHead: boolean): void {
+  write(hasHead: boolean, wantsRedo = false): void {
     const { memory, place, key, removed } = this
     const dirty = this.#dirty
+    const mayRedo = wantsRedo && place.admitRedo?.() === true
+    while (this.removedRedo.length > 0) place.hidden.deleteFrom(key, 0, this.#redoKeyEnd(this.removedRedo.pop()!))
     while (removed.length > 0) {
       place.onPage?.()
       place.hidden.deleteFrom(key, 0, this.#keyEnd(removed.pop()!))
     }
-    for (; dirty.length > 0; dirty.pop()) {
+    for (; dirty.length > 0; this.#popDirty()) {
       const number = dirty[dirty.length - 1]!
       const page = this.find(number)
-      if (page === 0) continue
+      if (page === 0 || !memory.isPinned(page)) continue
+      const isStored = number < this.#firstNew
+      if (mayRedo && isStored && this.#writeChanges(number, page, this.#images[dirty.length - 1]!)) continue
       this.put(number, memory.bytes, page, page + memory.lengthOf(page))
-      memory.setPinned(page, false)
+      if (isStored && memory.stateOf(page) === pageState.redone)
+        place.hidden.deleteFrom(key, 0, this.#redoKeyEnd(number))
+      memory.setStored(page, mayRedo ? pageState.rewritten : pageState.plain)
     }
     if (hasHead !== this.#firstNew > 0) this.#writeOwner(hasHead)
     this.#firstNew = hasHead ? this.nextPage : 0
+  }
+
+  /**
+   * Appends a page's changes to its redo record, or writes the page with an empty one. Returns `false`, and writes
+   * nothing, if the changes are large or unknown, or if the page's redo record is not cached.
+   */
+  #writeChanges(number: number, page: number, image: number): boolean {
+    if (image === noImage) return false
+    const { memory, generation } = this
+    const { images } = this.cache
+    const length = memory.lengthOf(page)
+    const added = encodeEdits(images.view, image, images.lengthOf(image), memory, page, length)
+    if (added === 0) {
+      memory.setPinned(page, false)
+      return true
+    }
+    const bytesMax = Math.min(redoBytesMax, length / redoRatio)
+    const isRedone = memory.stateOf(page) === pageState.redone
+    let redo = memory.find(-generation, number)
+    if (added > bytesMax || (isRedone && redo === 0)) return false
+    if (isRedone && memory.lengthOf(redo) + added <= bytesMax)
+      memory.setLength(redo, copyBytes(edits, 0, added, memory.bytes, redo + memory.lengthOf(redo)) - redo)
+    else {
+      const marked = scratch.withCapacity(redoMark.length + length)
+      marked.set(redoMark)
+      this.put(number, marked, 0, copyBytes(memory.bytes, page, page + length, marked, redoMark.length))
+      redo ||= memory.add(-generation, number, redoBytesMax)
+      memory.setLength(redo, beginRedo(memory.bytes, redo, page, page + length))
+    }
+    const end = redo + memory.lengthOf(redo)
+    this.place.hidden.putFrom(this.key, 0, this.#redoKeyEnd(number), memory.bytes, redo, end, 0, valueTag.page, 0)
+    memory.setStored(page, pageState.redone)
+    this.hasRedo = true
+    return true
   }
 
   /** Writes a page directly to the store, bypassing the cache. */

@@ -381,7 +381,7 @@ export class TreeEditor extends TreeCursor {
     const merged = pages.splice(left, leftLength, leftLength, memory.lengthOf(added))
     memory.bytes.copyWithin(merged + leftLength, added, added + memory.lengthOf(added))
     pages.remove(right)
-    this.#addToLink(parent + middle, countBefore(memory.bytes, end))
+    this.#addToLink(pages.change(parentNumber) + middle, countBefore(memory.bytes, end))
     pages.splice(parentNumber, middle, end - parent, 0)
     this.#rebalance(level + 1)
     return true

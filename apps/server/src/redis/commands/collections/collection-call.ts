@@ -128,6 +128,10 @@ export class CollectionCall implements CollectionPlace {
     return this.deps.newId()
   }
 
+  admitRedo(): boolean {
+    return this.deps.admitRedo()
+  }
+
   onPage(count = 1): void {
     if (this.context.partition !== undefined) this.deps.budget?.add(count, this.args.count)
   }

@@ -130,6 +130,7 @@ export class ThreadNode {
       pageBytes,
       budget: undefined,
       admit() {},
+      admitRedo: () => false,
       reportGarbage,
     }
     const scripts = new Scripts(() => node, new StoreClock(() => nowMs))
