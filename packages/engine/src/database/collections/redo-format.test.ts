@@ -3,7 +3,16 @@ import { expect, test } from 'vitest'
 import { viewOf } from '../../bytes/bytes.js'
 import { SeededRandom } from '../../testing/index.js'
 import { pageKey, pagesPrefix } from './collection-format.js'
-import { applyEdits, beginRedo, edits, encodeEdits, hasRedoMark, isRedoKey, redoBytesMax, redoKey } from './redo-format.js'
+import {
+  applyEdits,
+  beginRedo,
+  edits,
+  encodeEdits,
+  hasRedoMark,
+  isRedoKey,
+  redoBytesMax,
+  redoKey,
+} from './redo-format.js'
 
 /** Both pages lie among other bytes. */
 function editsFor(before: Buffer, after: Buffer): Buffer | undefined {
