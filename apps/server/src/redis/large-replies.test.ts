@@ -7,6 +7,7 @@ function repliesOf() {
   const state = { nowMs: 0, units: [0, 0, 0], heldBytes: 0 }
   const replies = new LargeReplies({
     limits: { clientsBytesMax: 100 * unit },
+    clientBytes: () => unit * state.units.reduce((sum, units) => sum + units),
     nowMs: () => state.nowMs,
     connectionOf: (client) => ({ bytes: () => state.units[client]! * unit, heldBytes: state.heldBytes }),
   })
@@ -44,6 +45,14 @@ test('memory counts only for two seconds after a large reply', () => {
   expect(replies.areCrowded).toBe(true)
   state.nowMs = 2000
   expect([replies.areCrowded, replies.hasRoomFor(35 * unit)]).toEqual([false, true])
+})
+
+test('a connection that has closed does not count', () => {
+  const { replies, hold } = repliesOf()
+  for (const client of [0, 1, 2]) hold(client, 25)
+  expect(replies.areCrowded).toBe(true)
+  replies.forget(2)
+  expect(replies.areCrowded).toBe(false)
 })
 
 test('replies that wait for the cluster count for as long as they do', () => {

@@ -2,6 +2,8 @@ import { freshMs, largeReplyBytes } from '../routing/request/response-limits.js'
 
 export interface LargeRepliesHost {
   readonly limits: { readonly clientsBytesMax: number }
+  /** The memory of all connections. While it is low, none has to be looked at. */
+  clientBytes(): number
   nowMs(): number
   /** `heldBytes` is the part of a connection's `bytes` that waits for the cluster, and not for the client. */
   connectionOf(client: number): { bytes(): number; readonly heldBytes: number } | undefined
@@ -25,10 +27,16 @@ export class LargeReplies {
     if (bytes >= largeReplyBytes) this.#notedAtMs.set(client, this.#host.nowMs())
   }
 
+  /** Call it when a connection has closed. */
+  forget(client: number): void {
+    this.#notedAtMs.delete(client)
+  }
+
   /** Whether commands must wait, because the replies of several connections take half of the memory. */
   get areCrowded(): boolean {
-    const notedAtMs = this.#notedAtMs
-    return notedAtMs.size > 0 && this.#freshBytes() > this.#host.limits.clientsBytesMax / 2 && notedAtMs.size > 1
+    if (this.#notedAtMs.size < 2) return false
+    const bytesMax = this.#host.limits.clientsBytesMax / 2
+    return this.#host.clientBytes() > bytesMax && this.#freshBytes() > bytesMax && this.#notedAtMs.size > 1
   }
 
   /**
@@ -36,9 +44,10 @@ export class LargeReplies {
    * sent.
    */
   hasRoomFor(bytes: number): boolean {
-    if (bytes < largeReplyBytes) return true
-    const freshBytes = this.#freshBytes()
-    return freshBytes === 0 || freshBytes + bytes <= (3 / 4) * this.#host.limits.clientsBytesMax
+    const leftBytes = (3 / 4) * this.#host.limits.clientsBytesMax - bytes
+    return (
+      bytes < largeReplyBytes || this.#host.clientBytes() <= leftBytes || this.#freshBytes() <= Math.max(0, leftBytes)
+    )
   }
 
   #freshBytes(): number {

@@ -882,6 +882,7 @@ export class RespConnection implements SessionLink {
     this.#ended = true
     this.#release()
     this.#node.sessions.delete(this.session.id)
+    this.#node.largeReplies.forget(this.session.id)
     this.#meter.closed()
   }
 }

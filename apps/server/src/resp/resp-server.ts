@@ -236,6 +236,7 @@ export class RespServer {
       clientBytes: 0,
       largeReplies: new LargeReplies({
         limits,
+        clientBytes: () => this.#node.clientBytes,
         nowMs: () => router.runtime.nowMs(),
         connectionOf: (client) => this.#connections.get(client),
       }),

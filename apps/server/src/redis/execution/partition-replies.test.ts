@@ -9,7 +9,12 @@ function start(replyBytesMax = 1 << 20) {
   const node = {
     clientBytes: 0,
     limits: defaultLimits,
-    largeReplies: new LargeReplies({ limits: defaultLimits, nowMs: () => 0, connectionOf: () => undefined }),
+    largeReplies: new LargeReplies({
+      limits: defaultLimits,
+      clientBytes: () => 0,
+      nowMs: () => 0,
+      connectionOf: () => undefined,
+    }),
     evict() {},
   }
   let complete = 0
