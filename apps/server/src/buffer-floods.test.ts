@@ -2,6 +2,18 @@ import { unpooledBuffer, watchUnpooledBuffers } from '@caskade/engine/internal'
 import { expect, onTestFinished, test } from 'vitest'
 import { collectFloods } from './buffer-floods.js'
 
+test('a flood of dead buffers is freed without a turn of the event loop', () => {
+  onTestFinished(() => watchUnpooledBuffers(undefined))
+  collectFloods(256 << 20, () => Number.POSITIVE_INFINITY)
+  const { arrayBuffers: before } = process.memoryUsage()
+  let most = 0
+  for (let i = 0; i < 12; i++) {
+    unpooledBuffer(8 << 20)
+    most = Math.max(most, process.memoryUsage().arrayBuffers)
+  }
+  expect(most - before).toBeLessThan(60 << 20)
+})
+
 test('buffers are collected when they have grown by a sixteenth of a memory that is over five eighths full', () => {
   onTestFinished(() => watchUnpooledBuffers(undefined))
   const state = { anonymous: 0, buffers: 50, collections: 0 }
