@@ -70,6 +70,25 @@ test('the figures of each load replace those of one node of ten', () => {
   )
 })
 
+test('the costs beyond memory are those of the LSM store, and only from a whole run', () => {
+  const rows = ['1-uniform', '2-uniform', '2-zipf', '4-uniform', '4-zipf'].flatMap((trial, i) =>
+    ['classic-level', 'caskade-lsm'].map((subject, j) => ({
+      bench: `memory-1/${trial}`,
+      subject,
+      cpuUsPerOp: 10 * i * j,
+      readKib: i * j,
+    })),
+  )
+  const written = withSizeFigures(source, { memory: { lines: rows } })
+  expect(written.match(/(half|quarter)\w+: [\d.]+/g)!.join(', ')).toBe(
+    'halfUniformUs: 10, halfUniformKib: 1, halfZipfUs: 20, halfZipfKib: 2, ' +
+      'quarterUniformUs: 30, quarterUniformKib: 3, quarterZipfUs: 40, quarterZipfKib: 4',
+  )
+  rows.at(-1)!.cpuUsPerOp = 15
+  expect(withSizeFigures(source, { memory: { lines: rows } })).toContain('halfZipfUs: 15,')
+  expect(withSizeFigures(source, { memory: { lines: rows.slice(0, -1) } })).toBe(source)
+})
+
 test('a run in which a load passed no trial changes nothing', () => {
   expect(withSizeFigures(source, loadsWith(0.1, 0, 0.3, 0.4))).toBe(source)
 })

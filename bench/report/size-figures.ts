@@ -1,4 +1,4 @@
-// The figures of `caskade size`, from the results of `capacity`, `bulk`, `cluster` and `http`.
+// The figures of `caskade size`, from the results of `capacity`, `bulk`, `cluster`, `http` and `memory`.
 import { join } from 'node:path'
 import { rounded } from '../runner/turns.js'
 import { type Row, root, sizeFiguresFile } from './results.js'
@@ -108,6 +108,21 @@ export function requestFiguresOf({ cluster, http }: Lines): Record<string, numbe
   return Object.fromEntries(Object.entries(figures).filter(([, figure]) => !Number.isNaN(figure)))
 }
 
+/** What an operation costs beyond memory. */
+function memoryFiguresOf({ memory }: Lines): Record<string, number> {
+  const figures: Record<string, number> = {}
+  for (const [part, share] of Object.entries({ quarter: 4, half: 2 }))
+    for (const keys of ['Uniform', 'Zipf']) {
+      const bench = `memory-1/${share}-${keys.toLowerCase()}`
+      const row = memory?.lines.find((row) => row.bench === bench && row.subject === 'caskade-lsm' && 'readKib' in row)
+      if (row === undefined) return {}
+      // More memory never costs more time.
+      figures[`${part}${keys}Us`] = Math.min(Number(row.cpuUsPerOp), figures[`quarter${keys}Us`] ?? Infinity)
+      figures[`${part}${keys}Kib`] = Number(row.readKib)
+    }
+  return figures
+}
+
 /** `source`: the text at `sizeFiguresPath`. */
 export function withSizeFigures(source: string, results: Lines): string {
   const figures = {
@@ -116,6 +131,7 @@ export function withSizeFigures(source: string, results: Lines): string {
     ...bucketFiguresOf(results),
     ...requestFiguresOf(results),
     ...loadFiguresOf(results),
+    ...memoryFiguresOf(results),
   }
   // No trial has passed.
   if (figures.pipelineShare === 0) return source

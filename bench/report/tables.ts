@@ -54,6 +54,7 @@ export const tables: Record<string, Table[]> = {
       bench: 'memory and keys',
       subject: 'store',
       readKib: 'KiB read',
+      cpuUsPerOp: 'CPU time',
       opsPerSec: 'per second',
       p99Us: 'p99',
     },

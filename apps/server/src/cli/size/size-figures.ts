@@ -70,6 +70,19 @@ export const measured = {
   bucketRestoreCommandUs: 4.26,
   bucketCopyUs: 24.65,
   /**
+   * CPU time and KiB read from disk per operation of a store whose memory is a half or a quarter of its data, with
+   * uniform and with Zipfian keys.
+   * Written by `npm run -s bench -- memory --save`.
+   */
+  halfUniformUs: 196,
+  halfUniformKib: 5.72,
+  halfZipfUs: 105,
+  halfZipfKib: 3.8,
+  quarterUniformUs: 196,
+  quarterUniformKib: 6.19,
+  quarterZipfUs: 105,
+  quarterZipfKib: 3.19,
+  /**
    * The leader's CPU time for an operation on a hot key, relative to the whole cluster's for an operation on a random
    * key of the same kind of bucket. Estimated from runs on five nodes, and not written by a benchmark.
    */

@@ -15,6 +15,7 @@ import {
   scatterOf,
   simulated,
   simulatedRecordBytes,
+  smallerMemories,
   type Workload,
 } from './size-policy.js'
 
@@ -30,6 +31,39 @@ test('the number of machines is three, or what the processors or the memory need
   // A billion keys make 360 GB of replicated data, plus a quarter for the LSM tree's space amplification.
   expect(machinesFor({ ...small, keys: 1e9 }, machine)).toBe(9)
   expect(machinesFor({ ...small, keys: 1e13 }, machine)).toBeUndefined()
+})
+
+test.each([
+  ['strong', 120, 1],
+  ['multi-master', 171, 2 + 9 / 7],
+] as const)(
+  'with less memory, each lookup of a %s key costs what the benchmark has measured',
+  (kind, bytes, lookups) => {
+    const workload = { ...small, keys: 9e8, opsPerSecond: 1e9, kind }
+    const us = cpuUsPerOpAt(workload, 10, 2)
+    const rateAt = (addedUs: number, kib: number) => {
+      const ops = (18 * rateOfNode(16, (bytes * 3e8) / 2, 3, kind) * us) / (us + lookups * addedUs)
+      const readBytesPerSecond = expect.closeTo((Math.round(ops) * lookups * kib * 1024) / 9, -1)
+      return { opsPerSecond: Math.round(ops), readBytesPerSecond }
+    }
+    expect(smallerMemories(workload, 10, 2)).toEqual([
+      {
+        memoryBytes: (bytes * 3e8) / 2,
+        uniform: rateAt(measured.halfUniformUs, measured.halfUniformKib),
+        zipf: rateAt(measured.halfZipfUs, measured.halfZipfKib),
+      },
+      {
+        memoryBytes: (bytes * 3e8) / 4,
+        uniform: rateAt(measured.quarterUniformUs, measured.quarterUniformKib),
+        zipf: rateAt(measured.quarterZipfUs, measured.quarterZipfKib),
+      },
+    ])
+  },
+)
+
+test('less memory serves no more than was asked for, and leaves each node 1 GiB', () => {
+  const ratesOf = (keys: number) => smallerMemories({ ...small, keys }, 3, 2).map(({ zipf }) => zipf.opsPerSecond)
+  expect([3e7, 4e7, 8e7].map(ratesOf)).toEqual([[], [10], [10, 10]])
 })
 
 test('the replication factor sets the fewest machines, the copies, the traffic and the backlog', () => {

@@ -338,6 +338,45 @@ export function machineRequirements(workload: Workload, machines: number): Machi
   }
 }
 
+/** What a cluster serves if its cold keys come from the disks, and what each machine then reads. */
+export interface ColdRate {
+  readonly opsPerSecond: number
+  readonly readBytesPerSecond: number
+}
+
+export interface SmallerMemory {
+  readonly memoryBytes: number
+  readonly uniform: ColdRate
+  readonly zipf: ColdRate
+}
+
+/**
+ * Returns what the same machines serve of the workload with memory for a half and for a quarter of their data. It leaves
+ * out what would give a node less than 1 GiB, because the node's own reserve then matters more than its data.
+ */
+export function smallerMemories(workload: Workload, machines: number, cores: number): SmallerMemory[] {
+  const working = machines - failuresOf(workload)
+  const cachedUs = cpuUsPerOpAt(workload, machines, cores)
+  const cachedRate =
+    (working * cores * rateOfNode(...loadAt(workload, machines, cores))) / busiestLoadOf(workload, machines, cores)
+  // A quorum read looks at a majority of the replicas, and a multi-master write reads each one's old record.
+  const { kind, replicas } = workload
+  const lookups = kind === 'multi-master' ? (replicas >> 1) + 1 + (writeShare / (1 - writeShare)) * replicas : 1
+  const rateAt = (us: number, kib: number): ColdRate => {
+    const opsPerSecond = Math.round(
+      Math.min(workload.opsPerSecond, (cachedRate * cachedUs) / (cachedUs + lookups * us)),
+    )
+    return { opsPerSecond, readBytesPerSecond: Math.round((opsPerSecond * lookups * kib * 1024) / working) }
+  }
+  return (['half', 'quarter'] as const)
+    .map((part) => ({
+      memoryBytes: Math.ceil(dataBytesOf(workload, machines) / (part === 'half' ? 2 : 4)),
+      uniform: rateAt(measured[`${part}UniformUs`], measured[`${part}UniformKib`]),
+      zipf: rateAt(measured[`${part}ZipfUs`], measured[`${part}ZipfKib`]),
+    }))
+    .filter(({ memoryBytes }) => memoryBytes >= cores * 2 ** 30)
+}
+
 /** Maximum cluster size. It equals the number of partitions, because each node should lead at least one. */
 export const nodesMax = 1024
 

@@ -14,6 +14,15 @@ test.each([
   expect(await size(flags)).toMatchObject({ code: 0, out: expect.stringContaining(`It assumes ${assumption}`) })
 })
 
+test('it says what less memory serves, unless the data is small', async () => {
+  const large = 'size --keys 1000000000 --ops 1234 --machine-count 10'.split(' ')
+  expect((await caskade(large)).out).toMatch(
+    /in 4 KiB blocks:\n\n18\.6 GiB {3}1,200 \(.+iB\) for uniform keys, 1,200 \(.+iB\) for Zipfian ones\n9\.3 GiB .+\n\nThis/,
+  )
+  expect(JSON.parse((await caskade([...large, '-o', 'json'])).out).lessMemory).toHaveLength(2)
+  expect((await size('')).out).not.toContain('less memory')
+})
+
 test('--batch is another name for --pipeline, and must not contradict it', async () => {
   expect(await size('--batch 64 -o json')).toEqual(await size('--pipeline 64 -o json'))
   expect(await size('--batch 64 --pipeline 2')).toMatchObject({ code: 2, err: expect.stringContaining('only one') })

@@ -5,13 +5,16 @@ import { CliError, exitCode } from '../exit-code.js'
 import { durationsOf } from './size-durations.js'
 import {
   busiestLoadOf,
+  type ColdRate,
   cpuUsPerOpAt,
   failuresOf,
   machineRequirements,
   machinesFor,
   nodesMax,
   rateOfHotKey,
+  type SmallerMemory,
   scatterOf,
+  smallerMemories,
   type Workload,
 } from './size-policy.js'
 
@@ -73,6 +76,21 @@ function hotKeyLines(workload: Workload, machines: number, cores: number): strin
   ]
 }
 
+function smallerMemoryLines(memories: readonly SmallerMemory[]): string[] {
+  if (memories.length === 0) return []
+  const text = ({ opsPerSecond, readBytesPerSecond }: ColdRate): string =>
+    `${countText(Number(opsPerSecond.toPrecision(2)))} (${bytesText(readBytesPerSecond)})`
+  return [
+    'With less memory, the cluster serves these operations a second, if each disk reads this much a second in 4 KiB blocks:',
+    '',
+    ...memories.map(
+      ({ memoryBytes, uniform, zipf }) =>
+        `${bytesText(memoryBytes).padEnd(10)} ${text(uniform)} for uniform keys, ${text(zipf)} for Zipfian ones`,
+    ),
+    '',
+  ]
+}
+
 /** Explains why no cluster serves the workload. `machinesWith` sizes another workload for the same flags. */
 function tooLargeText(workload: Workload, machinesWith: (workload: Workload) => number | undefined): string {
   const text = `the ${countText(nodesMax)} nodes that a cluster can have are not enough for this, with ${requestsText(workload)}`
@@ -127,6 +145,7 @@ export const size: Command = async ({ config, out }) => {
   const each = machineRequirements({ ...workload, backlog }, machines)
   const cpuUs = cpuUsPerOpAt(workload, machines, each.cores)
   const durations = durationsOf(workload, machines, each.cores)
+  const lessMemory = smallerMemories(workload, machines, each.cores)
   const backlogText =
     workload.replicas === 1
       ? ''
@@ -143,13 +162,22 @@ export const size: Command = async ({ config, out }) => {
     `restore    ${durationText(1000 * durations.restoreSeconds)}, without indexes`,
     `replace    ${durationText(1000 * durations.replaceSeconds)} to fill a new machine, if clients leave half of each core`,
     '',
+    ...smallerMemoryLines(lessMemory),
     `This is an estimate: ${cpuUs} µs for an operation, with its compactions, follow from benchmarks with 70 % reads and 100-byte values.`,
     `It assumes ${requestsText(workload)}. Change that with --protocol, --batch and --routing.`,
     ...forwardingLines(workload, machines, each.cores),
     ...hotKeyLines(workload, machines, each.cores),
   ]
   const uniformRateShare = Number((1 / busiestLoadOf(workload, machines, each.cores)).toPrecision(2))
-  const json = JSON.stringify({ ...workload, cpuUsPerOp: cpuUs, uniformRateShare, machines, each, ...durations })
+  const json = JSON.stringify({
+    ...workload,
+    cpuUsPerOp: cpuUs,
+    uniformRateShare,
+    machines,
+    each,
+    lessMemory,
+    ...durations,
+  })
   out.write(`${config.text('output') === 'table' ? lines.join('\n') : json}\n`)
   return exitCode.ok
 }
