@@ -7,6 +7,7 @@ import { redisClient } from '../../testing/redis-client.js'
 import { startRespServer } from '../../testing/resp-server-start.js'
 import { simulateRespClock } from '../../testing/simulated-resp-clock.js'
 import { Scripts } from '../scripts/scripts.js'
+import { InFlightScripts } from './in-flight-scripts.js'
 import { PipelineGroup } from './pipeline-group.js'
 
 const pollOptions = { timeout: 60_000, interval: 10 }
@@ -164,6 +165,18 @@ describe('in a cluster', () => {
     expect(groups).toEqual([])
     expect(await client.all(...commands)).toEqual([':4', ':5', ':6', '2'])
     expect([groups, await list()]).toEqual([[2], '*6 a b far a b far'])
+  })
+
+  test('a group waits for a message or a transaction in flight, but not for a script of its partition', async () => {
+    const { leader, client, groups } = await start(3)
+    const add = vi.spyOn(InFlightScripts.prototype, 'add')
+    const reads = script('call', 'LLEN {a}list').replace('EVAL', 'EVAL_RO')
+    for (const earlier of ['PUBLISH news a', 'MGET {a} {b}', reads]) await client.all(earlier, ...pushes(1, 2))
+    // A script's reply slot is the number of commands in flight ahead of it.
+    expect(add.mock.calls.map(([, slot]) => slot)).toEqual([0, 1, 0, 1, 1, 2])
+    vi.spyOn(leader.server.partitions!, 'beginHere').mockReturnValueOnce(undefined)
+    expect(await client.all(...pushes(1, 2, 3))).toEqual([':7', ':8', ':9'])
+    expect(groups).toEqual([2, 2, 2, 2])
   })
 
   test('a group at a leader that is cut off runs once at the next leader, ahead of later commands', async () => {
