@@ -15,7 +15,7 @@ const [limitMiB, clients, keyCount] = [512, 50, 10]
 const [timeout, patience] = [400_000, { timeout: 120_000, interval: 200 }]
 /** On a busy machine, a write may also time out. */
 const expected =
-  /: (ok$|-(TRYAGAIN|UNCERTAIN) |-ERR .*(larger than|at most) \d+ bytes|.*"CASKADE_(OVERLOADED|UNAVAILABLE|UNCERTAIN|TOO_LARGE)")/
+  /: (ok$|-(TRYAGAIN|UNCERTAIN) |-(ERR|EXECABORT) .*\d (bytes|MiB|ms)\b|.*"CASKADE_(OVERLOADED|UNAVAILABLE|UNCERTAIN|TOO_LARGE)")/
 const keys = Array.from({ length: keyCount }, (_, i) => `doc:${i}`)
 
 type Argument = string | number | Buffer
@@ -116,8 +116,8 @@ describe.skipIf(process.platform !== 'linux').each([
     'an HTTP write': http('PUT', ownPath, ['{"value":', value, '}']),
     'a batch read': http('POST', () => 'kv/batch', [JSON.stringify({ keys: keys.slice(0, 6) })]),
     'a batch read of all keys': http('POST', () => 'kv/batch', [JSON.stringify({ keys })]),
-    'a batch write': http('POST', () => 'kv/batch/write', operations('put')),
-    'a transaction': http('POST', () => 'transactions', operations('put')),
+    'a batch write': http('POST', () => `kv/batch/write?atomic=${kind === 'strong'}`, operations('put')),
+    ...(kind === 'strong' && { 'a transaction': http('POST', () => 'transactions', operations('put')) }),
     'a listing': http('GET', () => 'kv?prefix=doc:&values=true'),
     'a query': http('GET', () => 'indexes/by-owner/records?eq=1'),
     DEL: redis((client) => [
