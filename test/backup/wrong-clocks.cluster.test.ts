@@ -1,8 +1,8 @@
-import { backup, listBackup } from '@caskade/backup'
+import { backup, listBackup, restore, verifyBackup } from '@caskade/backup'
 import { RespClient } from '@caskade/loadgen/testing'
 import { open } from 'caskade'
 import { expect, test } from 'vitest'
-import { Runner, restoredKeys, scratch, writeKey } from './runner.js'
+import { Runner, restoredKeys, restoreKey, scratch, writeKey } from './runner.js'
 import { caskade, clusterOf } from './served.js'
 
 /* Only strong buckets: multi-master keys come from the base, whatever the clocks say of the recovery point. */
@@ -11,7 +11,7 @@ const pollOptions = { timeout: 60_000 }
 const hourMs = 3_600_000
 const keys = Array.from({ length: 50 }, (_, i) => `order:${i + 10}`)
 
-test('after two clocks of three were ahead, later moments are not offered, and status says why', async () => {
+test('after two clocks of three were ahead, backups go on, with times by the corrected clock', async () => {
   const inside = scratch()
   let aheadMs = 0
   const { cluster, db } = await clusterOf(3, (node) => ({
@@ -22,21 +22,34 @@ test('after two clocks of three were ahead, later moments are not offered, and s
   const runner = new Runner(db, inside('target'), { pieceEveryMs: 100 })
   await runner.reach(1)
   aheadMs = hourMs
+  const during = new Date()
   await Promise.all(keys.map((key) => db.put(key, 1)))
   aheadMs = 0
-  const at = new Date()
-  await runner.until('unsure')
-  const refusal = () => restoredKeys(inside('target'), { at }).catch((error) => error.message)
-  await expect.poll(refusal, pollOptions).toMatch('may lack earlier writes')
-  await expect
-    .poll(async () => (await caskade('status', '--url', cluster.url)).text, pollOptions)
-    .toMatch(/problem: .*ahead of the clock/)
+  const offsets = () => [...new Set(cluster.nodes.map(({ server }) => server.store.clock.offsetMs))]
+  await expect.poll(offsets, pollOptions).toEqual([expect.toSatisfy((ms: number) => ms > 0)])
+  await db.put('session', 1, { ttl: hourMs / 2 })
+  const { expiresAt } = (await db.getEntry('session'))!
+  expect(Math.abs(expiresAt! - Date.now() - hourMs / 2)).toBeLessThan(60_000)
+  await runner.reach(Date.now())
+  await runner.until('restorable', runner.count('restorable') + 3)
   await runner.stop()
-  expect(runner.restorableMs).toBeLessThan(at.getTime())
-  const restored = await restoredKeys(inside('target'), { at, inexact: true })
-  expect(restored).toMatchObject({ inexactUpTo: at, keys: expect.arrayContaining(['before']) })
-  expect(restored.at < at && restored.keys.length <= keys.length).toBe(true)
-  expect((await caskade('backup', 'by-hand', '--url', cluster.url)).text).toMatch('because a wrong clock')
+  const at = new Date(runner.restorableMs)
+  expect(at <= new Date() && (await listBackup(inside('target'))).spans.at(-1)!.to <= new Date()).toBe(true)
+  await expect(restoredKeys(inside('target'), { at: during })).rejects.toThrow('may lack earlier writes')
+
+  const { db: other } = await clusterOf(1)
+  for (const to of [inside('restored'), other])
+    expect(await restore(inside('target'), to, { key: restoreKey, at })).toMatchObject({
+      at,
+      occurrence: 'later',
+      records: 52,
+    })
+  expect((await other.getEntry('session'))!.expiresAt).toBe(expiresAt)
+  expect((await caskade('backup', 'by-hand', '--url', cluster.url)).code).toBe(0)
+  for (const directory of ['restored', 'backups-1/by-hand']) {
+    await using copy = await open(inside(directory))
+    expect((await copy.getEntry('session'))!.expiresAt, directory).toBe(expiresAt)
+  }
 })
 
 test.each([1, 3])('%i nodes tell a runner of a clock that was ahead while it was away', async (nodes) => {
@@ -72,7 +85,7 @@ test('a node whose clock stays ahead is backed up, and the restore names the mom
   expect((await listBackup(target)).spans).toEqual([])
 })
 
-test('while the time of a store stands still, its newest writes can be restored', async () => {
+test('after its clock was ahead, a store is backed up and watched by the corrected clock', async () => {
   const target = scratch()('target')
   let aheadMs = 0
   await using db = await open(':memory:', { clock: () => Date.now() + aheadMs })
@@ -80,11 +93,24 @@ test('while the time of a store stands still, its newest writes can be restored'
   aheadMs = hourMs
   await db.put('ahead', 1)
   aheadMs = 0
-  await db.put('later', 1)
+  await db.put('first', 1)
   const runner = new Runner(db, target)
-  await runner.until('unsure')
+  await runner.reach(Date.now() + 1)
+  const since = new Date()
+  await db.put('later', 1, { ttl: 600_000 })
+  const { expiresAt } = (await db.getEntry('later'))!
+  expect(Math.abs(expiresAt! - since.getTime() - 600_000)).toBeLessThan(60_000)
+  expect(await Array.fromAsync(db.scan({ prefix: 'later' }))).toMatchObject([{ expiresAt }])
+  for await (const change of db.watch({ since })) {
+    if (change.type === 'progress') continue
+    expect(change).toMatchObject({ key: 'later', expiresAt })
+    break
+  }
+  await runner.reach(Date.now())
   await runner.stop()
-  expect(await restoredKeys(target)).toMatchObject({ keys: ['ahead', 'later'], inexactUpTo: expect.any(Date) })
+  const { keys, inexactUpTo, at } = await restoredKeys(target)
+  expect([keys, inexactUpTo, at <= new Date()]).toEqual([['ahead', 'first', 'later'], undefined, true])
+  expect((await verifyBackup(target, { key: restoreKey, restore: true })).problems).toEqual([])
 })
 
 test('after all clocks of a cluster were ahead, the moments since their jump are not offered', async () => {
@@ -100,7 +126,7 @@ test('after all clocks of a cluster were ahead, the moments since their jump are
   shiftMs -= hourMs - 600_000
   await Promise.all(cluster.nodes.map((node) => cluster.restart(node)))
   const runner = new Runner(db, target, { pieceEveryMs: 100 })
-  await runner.until('unsure')
+  await runner.reach(Date.now() + shiftMs)
   await runner.stop()
   await expect(restoredKeys(target, { at })).rejects.toThrow('may lack earlier writes')
 })

@@ -9,6 +9,7 @@ import { withAlteredBuckets } from './plans/altering-policy.js'
 import { bucketIndexPlan, keyOrderPlan } from './plans/bucket-index-plans.js'
 import { changesPlan } from './plans/change-plans.js'
 import { clockPlan } from './plans/clock-plans.js'
+import { clockStepPlan } from './plans/clock-step-plans.js'
 import { hasCollections, withCollections } from './plans/collection-plans.js'
 import { conditionPlan } from './plans/condition-plans.js'
 import { withLogDamage } from './plans/damage-plans.js'
@@ -38,6 +39,7 @@ const ownPlans = {
   nesting: nestingPlan,
   changes: changesPlan,
   clocks: clockPlan,
+  steps: clockStepPlan,
   power: powerPlan,
   expiry: expiryPlan,
   order: orderPlan,

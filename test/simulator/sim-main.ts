@@ -32,7 +32,8 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
                    "nesting" one in which nested buckets are also created and deleted, and "changes" one in which the history
                    publishes the changes of multi-master buckets. In those of "clocks", a node restarts alone with a wrong clock,
                    in those of "power", a minority forgets acknowledged writes, and in those of "expiry", a leader stalls in EXPIRE.
-                   In those of "order", all kinds of requests to the same lww keys must be linearizable
+                   In those of "order", all kinds of requests to the same lww keys must be linearizable, and in those of
+                   "steps", some or all clocks are stepped by seconds to years
   --trace          with --seed: every frame, fault and event, in order
   --nodes N        nodes of the cluster, 1 to 64; default: 10, in some runs fewer
   --faults LIST    only these kinds of fault, separated by commas: ${[...faultKinds.keys()].join(', ')}

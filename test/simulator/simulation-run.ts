@@ -19,6 +19,7 @@ import { BucketIndexLoad } from './loads/bucket-index-load.js'
 import { ChangeLoad } from './loads/change-load.js'
 import { Client } from './loads/client.js'
 import { ClockLoad } from './loads/clock-load.js'
+import { ClockStepLoad } from './loads/clock-step-load.js'
 import { CollectionLoad } from './loads/collection-load.js'
 import { ConditionLoad } from './loads/condition-load.js'
 import { ExpiryLoad } from './loads/expiry-load.js'
@@ -113,7 +114,7 @@ class SimulationRun {
   #bucketIndexes: BucketIndexLoad | undefined
   #keyOrder: KeyOrderLoad | undefined
   #changes: ChangeLoad | undefined
-  #clocks: ClockLoad | undefined
+  #clocks: ClockLoad | ClockStepLoad | undefined
   /** The first violation of each broken rule. */
   readonly #brokenRules = new Map<string, Violation>()
   readonly #keys: { bucket: PlannedOperation['bucket']; key: string }[]
@@ -200,7 +201,7 @@ class SimulationRun {
     this.#expiries = plan.conditions?.hasExpiryChanges ? new ExpiryLoad(world, plan) : undefined
     this.#nesting = plan.hasNesting ? new NestingLoad(world, plan) : undefined
     this.#changes = plan.changes && new ChangeLoad(world, plan)
-    this.#clocks = plan.clocks && new ClockLoad(world, plan)
+    this.#clocks = plan.clocks ? new ClockLoad(world, plan) : plan.clockSteps && new ClockStepLoad(world, plan)
     const hasStrongLoad = plan.strong !== undefined && plan.conditions === undefined && plan.changes === undefined
     const strong = hasStrongLoad ? new StrongLoad(world, partitions, plan.setsStrongKeys) : undefined
     this.#strong = strong

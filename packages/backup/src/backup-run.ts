@@ -1,12 +1,13 @@
 import { Buffer } from 'node:buffer'
 import { type HistoryPage, hybridTimeOf } from '@caskade/engine'
-import { hasTemporaryHistory, temporaryKeepMs } from '@caskade/engine/internal'
+import { hasTemporaryHistory, storeTimeOf, temporaryKeepMs } from '@caskade/engine/internal'
 import type { BackupOptions, BackupTuning, MultiMasterAge } from './backup-options.js'
 import { type ScannedBase, scanBase, settingsHashOf, unfinishedBase } from './base-run.js'
 import { type Chain, chainsOf, isHeldByOtherCopy } from './chain-policy.js'
 import {
   ageOf,
   basesInChain,
+  dateOf,
   endOfMs,
   exactSpans,
   exactUpTo,
@@ -134,7 +135,7 @@ export class BackupRun {
     await repository.claim((await history.read({ signal: this.#signal })).id)
     const contents = await repository.contents()
     const newest = restorableSpans(contents).at(-1)
-    this.#report.restorableAt = newest === undefined ? 0 : lastCompleteMs(newest.to)
+    this.#report.restorableAt = newest === undefined ? 0 : dateOf(contents.clockSteps, newest.to).getTime()
     const { catalog } = await this.#source.settings()
     if (catalog?.id !== repository.databaseId) throw new RestartRun()
     this.#lineage = new SourceLineage(this.#source, catalog)
@@ -333,7 +334,7 @@ export class BackupRun {
 
   #reportBase({ base, summary }: ScannedBase): void {
     const records = summary.parts.reduce((sum, part) => sum + part.records, 0)
-    this.#options.onEvent?.({ type: 'base', records, at: new Date(lastCompleteMs(base.to)) })
+    this.#options.onEvent?.({ type: 'base', records, at: dateOf(this.#unsure.clockSteps, base.to) })
     this.#prunesAtMs = 0
   }
 
@@ -383,7 +384,7 @@ export class BackupRun {
     const applied = this.#multiMaster.appliedTo(base, this.#applied)
     this.#applied = applied
     if (!this.#multiMaster.hasBuckets) return undefined
-    return ageOf(applied && applied.changesTo > base.from ? applied : baseAlone(base))
+    return ageOf(this.#unsure.clockSteps, applied && applied.changesTo > base.from ? applied : baseAlone(base))
   }
 
   async #reportStatus(): Promise<void> {
@@ -396,9 +397,12 @@ export class BackupRun {
     report.recordClockProblem(this.#unsure.problemAt(this.#pieces.written.time))
     // Report no new recovery point if listing the backup storage failed, because any object may be missing.
     const time = this.#base && !report.hasFailed('target') ? this.#restorableFrom(this.#base) : undefined
-    if (time !== undefined) report.restorableAt = lastCompleteMs(time)
-    else if (report.restorableAt !== 0)
-      report.restorableAt = lastCompleteMs(exactUpTo(this.#unsure.spans, endOfMs(report.restorableAt)))
+    const { spans, clockSteps: steps } = this.#unsure
+    if (time !== undefined || report.restorableAt !== 0)
+      report.restorableAt = dateOf(
+        steps,
+        time ?? exactUpTo(spans, endOfMs(storeTimeOf(steps, report.restorableAt))),
+      ).getTime()
     if (time !== undefined) report.multiMasterAge = this.#multiMasterAge(this.#base!)
     await report.runNonFatal('report', this.#signal, () => report.send())
     if (time !== undefined)

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { hash } from 'node:crypto'
 import { compareBytes } from '@caskade/engine'
+import { clockExpiryOf } from '@caskade/engine/internal'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
 import { scanWindows } from './base-listing.js'
 import { lastCompleteMs } from './coverage-policy.js'
@@ -14,11 +15,12 @@ import { clientSource, type RawClient } from './source.js'
 
 /**
  * Test-restores the multi-master keys of a recovery point to an empty node, scans them back, and compares the result
- * with the backup. `settings` are those at the recovery point.
+ * with the backup. `settings` are those at the recovery point, and `offsetMs` is its `expiryOffsetMs`.
  */
 export async function proveBuckets(
   client: RawClient,
   settings: DatabaseSettings,
+  offsetMs: number,
   options: RecoveryPointOptions,
 ): Promise<{ records: number; isEqual: boolean }> {
   const { recoveryPoint, signal, onProgress } = options
@@ -34,11 +36,12 @@ export async function proveBuckets(
   })
   for await (const { window, progress } of reader.windows({ slices: 0 })) {
     const siblings: BackupRecord[] = []
-    for (const record of decodeRecords(mergeWindow(window))) if (record.kind === 'sibling') siblings.push(record)
+    for (const record of decodeRecords(mergeWindow(window)))
+      if (record.kind === 'sibling') siblings.push({ ...record, expiresAt: clockExpiryOf(offsetMs, record.expiresAt) })
     for (const sibling of siblings) expected.add(sibling)
     const list = encodeRecords(siblings)
     await destination.write([loadCommands(list, destination.leaders())])
-    records += countKeys(list, { pointMs: lastCompleteMs(recoveryPoint.time), nowMs: startMs }).records
+    records += countKeys(list, { pointMs: lastCompleteMs(recoveryPoint.time) - offsetMs, nowMs: startMs }).records
     onProgress?.({ ...progress, records })
   }
   await destination.finish({ buckets: settings.buckets, catalog: undefined }, {})

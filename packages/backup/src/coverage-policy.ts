@@ -1,5 +1,5 @@
-import { hybridTimeOf, type TimeSpan, wallMsOf } from '@caskade/engine'
-import { mergeSpans } from '@caskade/engine/internal'
+import { type ClockSteps, hybridTimeOf, type TimeSpan, wallMsOf } from '@caskade/engine'
+import { clockTimeOf, mergeSpans, offsetOfCopy, storeTimeOf, storeTimesOf } from '@caskade/engine/internal'
 import type { MultiMasterAge } from './backup-options.js'
 import { type Chain, chainsOf, timelineIn } from './chain-policy.js'
 import { BackupError } from './errors.js'
@@ -33,10 +33,12 @@ const liveRunnerSpan = 60_000 * 4096
 export const endOfMs = (wallMs: number): number => hybridTimeOf(wallMs + 1) - 1
 /** Returns the last millisecond that ends at or before this hybrid timestamp. */
 export const lastCompleteMs = (time: number): number => wallMsOf(time + 1) - 1
-export const isoTimeOf = (time: number): string => new Date(lastCompleteMs(time)).toISOString()
+/** Returns what the database's clock showed at the last millisecond that ends at or before this hybrid timestamp. */
+export const dateOf = (steps: ClockSteps, time: number): Date => new Date(clockTimeOf(steps, lastCompleteMs(time)))
+export const isoTimeOf = (steps: ClockSteps, time: number): string => dateOf(steps, time).toISOString()
 
-export const ageOf = ({ upTo, unreachableNodes }: Publication): MultiMasterAge => ({
-  multiMasterAt: new Date(lastCompleteMs(upTo)),
+export const ageOf = (steps: ClockSteps, { upTo, unreachableNodes }: Publication): MultiMasterAge => ({
+  multiMasterAt: dateOf(steps, upTo),
   ...(unreachableNodes > 0 && { unreachableNodes }),
 })
 
@@ -114,15 +116,20 @@ export function chooseRecoveryPoint(
   if (atMs === undefined && hasLaterThan(contents, newest.chain, usable))
     throw refusal(
       `the latest state cannot be restored: ${gapAfter(contents, newest.to)} are missing, and there is no ` +
-        `later base backup. To restore the last moment before that gap, give --at ${isoTimeOf(newest.to)}`,
+        `later base backup. To restore the last moment before that gap, give --at ${isoTimeOf(contents.clockSteps, newest.to)}`,
     )
-  const time = atMs === undefined ? newest.to : endOfMs(atMs)
+  const time = atMs === undefined ? newest.to : endOfMs(storeTimeOf(contents.clockSteps, atMs))
+  const moment = atMs === undefined ? isoTimeOf(contents.clockSteps, time) : new Date(atMs).toISOString()
   const covering = usable.filter(({ from, to }) => from <= time && time <= to)
   const last = covering.at(-1)
-  if (last === undefined) throw refusal(`${isoTimeOf(time)} cannot be restored${nearestText(contents, time)}`)
-  if (atMs !== undefined && !isInexact && exactUpTo(last.chain.unsure, time) < time)
+  if (last === undefined) throw refusal(`${moment} cannot be restored${nearestText(contents, time)}`)
+  if (
+    atMs !== undefined &&
+    !isInexact &&
+    (exactUpTo(last.chain.unsure, time) < time || storeTimesOf(contents.clockSteps, atMs).length === 0)
+  )
     throw refusal(
-      `a restore to ${isoTimeOf(time)} may lack earlier writes, because a clock was wrong or writes were ` +
+      `a restore to ${moment} may lack earlier writes, because a clock was wrong or writes were ` +
         `lost. Use --inexact to restore it anyway${nearestText(contents, time)}`,
     )
   // Prefer a complete base backup. If there is none, use an incomplete one, so that the restore reports which object is
@@ -161,18 +168,25 @@ function hasLaterThan(contents: RepositoryContents, newest: Chain, usable: reado
 function nearestText(contents: RepositoryContents, time: number): string {
   const spans = restorableSpans(contents)
   const nearest = [spans.findLast(({ to }) => to < time)?.to, spans.find(({ from }) => from > time)?.from]
-  const texts = nearest.flatMap((each) => (each === undefined ? [] : isoTimeOf(each)))
+  const texts = nearest.flatMap((each) => (each === undefined ? [] : isoTimeOf(contents.clockSteps, each)))
   return texts.length === 0 ? '' : `. The nearest restorable moments: ${texts.join(' and ')}`
 }
 
 /** Describes, for an error message, the first changes after `time` that are in no incremental backup. */
-export function gapAfter({ pieces }: RepositoryContents, time: number): string {
+export function gapAfter({ pieces, clockSteps }: RepositoryContents, time: number): string {
   const from = mergeSpans(pieces).find((span) => span.from <= time && time <= span.to)?.to ?? time
   const next = pieces.find((piece) => piece.from > from)
-  if (next === undefined) return `the changes after ${isoTimeOf(from)}`
+  if (next === undefined) return `the changes after ${isoTimeOf(clockSteps, from)}`
   const parent = pieces.find(({ to }) => to === from)?.timeline
   return `the changes of ${pieceName(from, next.from, next.parent, parent)}`
 }
+
+/** Returns the offset that separates the backup's expiries from the clock, which shows `clockMs`. */
+export const expiryOffsetMs = ({ clockSteps: steps, pieces }: RepositoryContents, clockMs: number): number =>
+  offsetOfCopy(
+    { timeMs: Math.max(steps.at(-1)?.atMs ?? 0, wallMsOf(pieces.at(-1)?.to ?? 0)), steps, isExact: false },
+    clockMs,
+  )
 
 /**
  * Returns the time before which objects can be pruned, or 0 if none can. Pruning preserves every recovery point from

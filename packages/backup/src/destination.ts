@@ -1,4 +1,4 @@
-import type { Catalog, StoreIndexes } from '@caskade/engine'
+import type { Catalog, StoreClock, StoreIndexes } from '@caskade/engine'
 import { type CopyMethod, indexDefinitionsIn, waitForIndexBuilds } from '@caskade/engine/internal'
 import { BackupError } from './errors.js'
 import type { RestoreBatch } from './load-commands.js'
@@ -54,7 +54,7 @@ export interface Destination extends AsyncDisposable {
   /** Set by `unfinishedPlan`. */
   readonly own: OwnProtections
   /** Closes the destination to its users until `finish`, also across restarts. */
-  begin(plan: RestorePlan, settings: DatabaseSettings, protections: Protections): Promise<void>
+  begin(plan: RestorePlan, settings: DatabaseSettings, protections: Protections, clock: BackupClock): Promise<void>
   /** Writes the batches. It is idempotent, so a resumed restore may repeat records. */
   write(batches: readonly RestoreBatch[]): Promise<void>
   savePlan(plan: RestorePlan): Promise<void>
@@ -79,3 +79,6 @@ export async function restoreIndexes(
       `the index ${stuck.name} cannot be built: ${stuck.problem!.message}. Fix that, and run the restore again`,
     )
 }
+
+/** The time of the backed-up database, which its records have. */
+export type BackupClock = Pick<StoreClock, 'now' | 'steps'>

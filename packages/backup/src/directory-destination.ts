@@ -10,11 +10,12 @@ import {
   type Store,
   versionMin,
 } from '@caskade/engine'
+import { copyTime } from '@caskade/engine/internal'
 import { syncDirectory, writeAtomically } from './atomic-file.js'
 import { decodeRecords, listsRedoRecords, splitRecords } from './backup-record-format.js'
 import { multiMasterRecordTest } from './bucket-layout.js'
 import { BucketSpool } from './bucket-spool.js'
-import { type Destination, type RestorePlan, restoreIndexes } from './destination.js'
+import { type BackupClock, type Destination, type RestorePlan, restoreIndexes } from './destination.js'
 import { BackupError } from './errors.js'
 import type { RestoreBatch } from './load-commands.js'
 import type { Protections } from './loading-protocol.js'
@@ -75,13 +76,14 @@ export class DirectoryDestination implements Destination {
     )
   }
 
-  async begin(plan: RestorePlan, { buckets }: DatabaseSettings): Promise<void> {
+  async begin(plan: RestorePlan, { buckets }: DatabaseSettings, _: Protections, clock: BackupClock): Promise<void> {
     await mkdir(this.#workPath(), { recursive: true, mode: 0o700 })
     await syncDirectory(dirname(this.#directory))
     if (existsSync(this.#workPath('built'))) return
     // Open the store before saving the restore's progress file, because the store's lock keeps out a concurrent
     // restore.
     this.#store = await openStore(this.#workPath('store'), { uniqueVersions: true, encryption: this.#encryption })
+    copyTime(clock, this.#store)
     const marker = join(this.#directory, unfinishedName)
     await this.#checkEmpty()
     await writeAtomically(marker, 'A restore has not ended. Run the same one again, or remove this directory.\n')
@@ -98,7 +100,7 @@ export class DirectoryDestination implements Destination {
   async write(batches: readonly RestoreBatch[]): Promise<void> {
     let lists = batches.map(({ bytes }) => bytes)
     if (this.#spool !== undefined) {
-      const isMultiMaster = multiMasterRecordTest(this.#buckets, Date.now())
+      const isMultiMaster = multiMasterRecordTest(this.#buckets, this.#store!.clock.now())
       const split = lists.map((list) => splitRecords(list, isMultiMaster))
       await this.#spool.add(split.map(([multiMaster]) => multiMaster))
       lists = split.map(([, strong]) => strong)

@@ -19,6 +19,8 @@ import {
   basesInChain,
   chooseRecoveryPoint,
   completeBases,
+  dateOf,
+  expiryOffsetMs,
   gapAfter,
   isoTimeOf,
   lastCompleteMs,
@@ -63,9 +65,6 @@ export interface BackupList {
   readonly provenAt: Date | undefined
 }
 
-const dateOf = (time: number) => new Date(lastCompleteMs(time))
-const datesOf = (spans: readonly TimeSpan[]) => spans.map(({ from, to }) => ({ from: dateOf(from), to: dateOf(to) }))
-
 /**
  * Lists the recovery points and base backups in `target`, which is `s3://BUCKET/PATH` or a directory. It reads no
  * encrypted object, so it needs no key.
@@ -87,12 +86,15 @@ export async function listBackup(target: string, options: TargetOptions = {}): P
   const provenAt = await repository.lastProof()
   const complete = completeBases(contents)
   const point = newestPoint(contents, complete)
+  const steps = contents.clockSteps
+  const datesOf = (spans: readonly TimeSpan[]) =>
+    spans.map(({ from, to }) => ({ from: dateOf(steps, from), to: dateOf(steps, to) }))
   return {
     spans: datesOf(restorableSpans(contents)),
-    bases: [...new Set(complete.map(({ base }) => base))].map(({ to }) => dateOf(to)),
+    bases: [...new Set(complete.map(({ base }) => base))].map(({ to }) => dateOf(steps, to)),
     unsure: datesOf(usableBases(contents).at(-1)?.chain.unsure ?? []),
     ...(point && mayHaveMultiMaster(contents, point.base)
-      ? ageOf(multiMasterPointOf(contents, point))
+      ? ageOf(steps, multiMasterPointOf(contents, point))
       : { multiMasterAt: undefined }),
     provenAt: provenAt === 0 ? undefined : new Date(provenAt),
   }
@@ -229,7 +231,7 @@ async function wasPruned({ target }: Repository, { bases }: RepositoryContents):
 
 /** Describes, by the name of each piece that follows a gap, the changes in that gap. */
 function gapsBefore(contents: RepositoryContents): Map<string, string> {
-  const { bases, pieces, multiMasterPieces } = contents
+  const { bases, pieces, multiMasterPieces, clockSteps } = contents
   const gaps = new Map<string, string>()
   const chains = mergeSpans(pieces)
   const chainGaps = new Map(chains.slice(1).map(({ from }, i) => [from, gapAfter(contents, chains[i]!.to)]))
@@ -237,7 +239,11 @@ function gapsBefore(contents: RepositoryContents): Map<string, string> {
   // Multi-master pieces from before the oldest base may have been pruned.
   let end = bases[0]?.from ?? Number.POSITIVE_INFINITY
   for (const { name, from, to } of multiMasterPieces) {
-    if (from > end) gaps.set(name, `the multi-master changes between ${isoTimeOf(end)} and ${isoTimeOf(from)}`)
+    if (from > end)
+      gaps.set(
+        name,
+        `the multi-master changes between ${isoTimeOf(clockSteps, end)} and ${isoTimeOf(clockSteps, from)}`,
+      )
     end = Math.max(end, to)
   }
   return gaps
@@ -347,7 +353,7 @@ async function prove(
     if (client === undefined)
       throw new TypeError("the option startNode must return a database that was opened with open('caskade://…')")
     await using pool = new JobPool(jobsOf())
-    const { records, isEqual } = await proveBuckets(client, settings, {
+    const { records, isEqual } = await proveBuckets(client, settings, expiryOffsetMs(contents, Date.now()), {
       repository,
       recoveryPoint,
       summary,
@@ -362,7 +368,7 @@ async function prove(
       problems: isEqual
         ? []
         : [`the multi-master records of a test restore differ from those of ${recoveryPoint.base.name}`],
-      restored: { ...restored, records: restored.records + records, ...ageOf(multiMaster) },
+      restored: { ...restored, records: restored.records + records, ...ageOf(contents.clockSteps, multiMaster) },
     }
   } finally {
     await node.close()
@@ -396,7 +402,7 @@ async function proveStrong(
   const entries = store.scan()
   // Leave records that expire within the next minute out of both digests. The store's scan omits records that had
   // expired when it began, so the digests could otherwise differ.
-  const nowMs = Math.max(at.getTime(), store.clock.now()) + 60_000
+  const nowMs = Math.max(lastCompleteMs(time), store.clock.now()) + 60_000
   const [actual, expected] = [new Digest(nowMs), new Digest(nowMs)]
   for await (const entry of entries) actual.add(entry)
 

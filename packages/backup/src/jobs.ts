@@ -62,13 +62,18 @@ export const jobs = {
     window,
     leaders,
     times,
+    offsetMs,
   }: {
     window: MergeWindow
     leaders?: readonly number[] | undefined
     times: CountTimes
+    offsetMs: number
   }): Promise<RestoreBatch & KeyCounts> {
     const bytes = mergeWindow(window)
-    return { ...(leaders ? loadCommands(bytes, leaders) : { bytes, commands: [] }), ...countKeys(bytes, times) }
+    return {
+      ...(leaders ? loadCommands(bytes, leaders, offsetMs) : { bytes, commands: [] }),
+      ...countKeys(bytes, times),
+    }
   },
 }
 

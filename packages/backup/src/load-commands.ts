@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer'
 import { copyBytes, slotCount, slotOfKey } from '@caskade/engine'
-import { restoreKey } from '@caskade/engine/internal'
+import { clockExpiryOf, restoreKey } from '@caskade/engine/internal'
 import { RecordCursor } from './backup-record-format.js'
 import { groupsOf } from './leader-groups.js'
 
@@ -31,9 +31,9 @@ const restoreKeyBytes = Buffer.from(restoreKey)
 /**
  * Encodes a list of records as `CASKADE.LOAD` commands. Each command holds records of only a few partitions of one
  * leader, so that each partition receives many records in one replicated log entry. `leaders` holds the leader of each
- * partition.
+ * partition. `offsetMs` is subtracted from the expiries, because the command takes them by the clock.
  */
-export function loadCommands(list: Uint8Array, leaders: readonly number[]): RestoreBatch {
+export function loadCommands(list: Uint8Array, leaders: readonly number[], offsetMs = 0): RestoreBatch {
   const cursor = new RecordCursor(list)
   const startsByPartition = leaders.map((): number[] => [])
   let count = 0
@@ -42,7 +42,7 @@ export function loadCommands(list: Uint8Array, leaders: readonly number[]): Rest
     if (cursor.compareKey(restoreKeyBytes) !== 0)
       startsByPartition[Math.floor((slot * leaders.length) / slotCount)]!.push(cursor.start)
   }
-  const writer = new CommandWriter(list, list.length + 2 * framingBytesMax * count)
+  const writer = new CommandWriter(list, list.length + 2 * framingBytesMax * count, offsetMs)
   const commands = groupsOf(leaders).map(({ partitions }) => {
     const lists: number[][] = []
     let bytes = commandBytes
@@ -70,9 +70,11 @@ export function loadCommands(list: Uint8Array, leaders: readonly number[]): Rest
 class CommandWriter {
   readonly #cursor: RecordCursor
   readonly #buffer: Buffer
+  readonly #offsetMs: number
   #length = 0
 
-  constructor(list: Uint8Array, bytesMax: number) {
+  constructor(list: Uint8Array, bytesMax: number, offsetMs: number) {
+    this.#offsetMs = offsetMs
     this.#cursor = new RecordCursor(list)
     this.#buffer = Buffer.allocUnsafe(bytesMax)
   }
@@ -91,7 +93,7 @@ class CommandWriter {
       this.#slice(cursor.keyStart, cursor.keyEnd)
       this.#slice(cursor.keyEnd, cursor.end)
       this.#text(String(cursor.tag))
-      this.#text(String(cursor.expiresAt))
+      this.#text(String(clockExpiryOf(this.#offsetMs, cursor.expiresAt)))
     }
     return { slot: slotOfKey(cursor.bytes, cursor.keyStart, cursor.keyEnd), start, end: this.#length }
   }

@@ -1,4 +1,4 @@
-import type { TimeSpan } from '@caskade/engine'
+import type { ClockStep, ClockSteps, TimeSpan } from '@caskade/engine'
 
 /*
  * docs/internals/backup-formats.md#object-name-format
@@ -75,6 +75,8 @@ export interface RepositoryContents {
    * the period between two database restarts in which the span was recorded.
    */
   readonly unsure: readonly NamedSpan[]
+  /** How the database's time, which all these names have, differs from its clock. */
+  readonly clockSteps: ClockSteps
 }
 
 const noTimeline = '0'.repeat(12)
@@ -110,6 +112,8 @@ export const takeoverName = (number: number, timeline: string): string =>
 export const unsureName = ({ from, to }: TimeSpan, timeline: string): string =>
   `unsure/${spanText(from, to)}-${idText(timeline)}`
 
+export const clockStepName = ({ atMs, offsetMs }: ClockStep): string => `clock/${spanText(atMs, offsetMs)}`
+
 /** Parses a backup's object names into lists by kind of object. Unrecognised names are ignored. */
 export function contentsOf(names: readonly string[]): RepositoryContents {
   const sorted = names.toSorted()
@@ -142,6 +146,10 @@ export function contentsOf(names: readonly string[]): RepositoryContents {
       name,
       number: Number(number),
       timeline: timelineIn(id),
+    })),
+    clockSteps: matches(/^clock\/(\d{16})-(\d{16})$/).map(([, at, offset]) => ({
+      atMs: Number(at),
+      offsetMs: Number(offset),
     })),
     strongOnly: matches(/^parts\/(\d{16})\/strong-only$/).map(([, from]) => Number(from)),
     unsure: matches(/^unsure\/(\d{16})-(\d{16})-(\w{12})$/).map((match) => ({

@@ -139,6 +139,7 @@ export class PieceWriter {
   async #writeUpTo(end: number, first: readonly BackupRecord[] = []): Promise<void> {
     const { lineage, unsure, repository, multiMaster } = this.#deps
     await lineage.revalidate()
+    await unsure.addSteps(lineage.clockSteps, this.written.time)
     for (const span of lineage.spansAheadOfClock) await unsure.add(span)
     while (this.written.time < end) {
       const from = this.written

@@ -216,7 +216,7 @@ export class Repository implements Disposable {
 
   /**
    * Lists the backup's objects. If the hybrid timestamp `from` is given, the listing is partial: it has all base
-   * backups, but may omit data objects from before `from`, and omits the marker objects in `unsure/` and `takeovers/`.
+   * backups, but may omit data objects from before `from`, and omits the marker objects in `unsure/`, `takeovers/` and `clock/`.
    */
   async contents(from?: number): Promise<RepositoryContents> {
     const { target } = this
@@ -229,7 +229,8 @@ export class Repository implements Disposable {
       await newer('changes'),
       await newer('multi-master'),
     ]
-    if (from === undefined) lists.push(await target.list('unsure'), await target.list('takeovers'))
+    if (from === undefined)
+      lists.push(await target.list('unsure'), await target.list('takeovers'), await target.list('clock'))
     return contentsOf(lists.flat())
   }
 

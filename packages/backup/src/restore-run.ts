@@ -4,12 +4,15 @@ import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import { isDate } from 'node:util/types'
 import type { EncryptionOptions } from '@caskade/engine'
+import { storeTimeOf, storeTimesOf } from '@caskade/engine/internal'
 import { checkNonNegative, jobsOf, type MultiMasterAge } from './backup-options.js'
 import { timelineIn } from './chain-policy.js'
 import {
   ageOf,
   chooseRecoveryPoint,
+  dateOf,
   exactUpTo,
+  expiryOffsetMs,
   isoTimeOf,
   lastCompleteMs,
   type RecoveryPoint,
@@ -90,6 +93,11 @@ export interface Restored extends Partial<MultiMasterAge>, RestoredProtections {
    * acknowledged after `at` whose timestamps are at most `inexactUpTo`.
    */
   readonly inexactUpTo?: Date
+  /**
+   * Present if the clock showed the requested time twice, because it was set back. It tells which occurrence was
+   * restored: the one at which the clock was set as it is at the backup's end, or else the last.
+   */
+  readonly occurrence?: 'earlier' | 'later'
   /** Number of records restored, as of the recovery point. It includes `expiredRecords`. */
   readonly records: number
   /** Number of records that expired between the recovery point and their restore. The destination does not have them. */
@@ -180,7 +188,7 @@ export async function restoreTo(
   const omittedBuckets = isDirectory && !buckets ? prefixes : []
   const hasBucketFile = isDirectory && buckets && prefixes.length > 0
   if (interrupted !== undefined && (interrupted.hasBucketFile ?? false) !== hasBucketFile)
-    throw cannotResume(interrupted, `which was begun ${hasBucketFile ? 'with' : 'without'} --no-buckets`)
+    throw cannotResume(contents, interrupted, `which was begun ${hasBucketFile ? 'with' : 'without'} --no-buckets`)
   const { base, chain, time } = recoveryPoint
   const hasMultiMaster = omittedBuckets.length === 0 && multiMasterPrefixes(settings).length > 0
   const plan: RestorePlan = {
@@ -197,12 +205,15 @@ export async function restoreTo(
   }
   const logins = await newestLogins(repository, contents, settings)
   const { protections, result } = protectionsFor(logins, settings.catalog?.eviction, destination.own)
-  await destination.begin(plan, settings, protections)
+  const { clockSteps: steps } = contents
+  const offsetMs = expiryOffsetMs(contents, Date.now())
+  await destination.begin(plan, settings, protections, { steps, now: () => Date.now() + offsetMs })
   const directory = destination.workDirectoryOf(plan)
   const removeRuns = () => rm(directory, { recursive: true, force: true })
   const reading = {
     repository,
     recoveryPoint,
+    offsetMs,
     summary,
     pool,
     directory,
@@ -228,10 +239,12 @@ export async function restoreTo(
   const lowered = loweredBuckets(settings, (await destination.buckets?.()) ?? [])
   await destination.finish(settings, protections)
   const exactTime = exactUpTo(chain.unsure, time)
-  const inexactFields = exactTime < time && { inexactUpTo: new Date(lastCompleteMs(time)) }
+  const inexactFields = exactTime < time && { inexactUpTo: dateOf(steps, time) }
+  const shownMs = at === undefined ? [] : storeTimesOf(steps, at.getTime())
   return {
-    at: new Date(lastCompleteMs(exactTime)),
-    ...(hasMultiMaster && ageOf(multiMaster)),
+    at: dateOf(steps, exactTime),
+    ...(shownMs.length > 1 && { occurrence: shownMs.at(-1) === lastCompleteMs(time) ? 'later' : 'earlier' }),
+    ...(hasMultiMaster && ageOf(steps, multiMaster)),
     ...inexactFields,
     ...counts,
     omittedBuckets,
@@ -247,17 +260,20 @@ function loweredBuckets({ buckets }: DatabaseSettings, restored: DatabaseSetting
     .map(({ prefix }) => prefix)
 }
 
+/** `offsetMs` is the `expiryOffsetMs` of the backup. */
+type ReadOptions = RecoveryPointOptions & { readonly offsetMs: number }
+
 function mergeBatch(
-  { pool, recoveryPoint }: RecoveryPointOptions,
+  { pool, recoveryPoint, offsetMs }: ReadOptions,
   window: MergeWindow,
   leaders?: readonly number[],
 ): Promise<RestoreBatch & KeyCounts> {
-  const times = { pointMs: lastCompleteMs(recoveryPoint.time), nowMs: Date.now() }
-  return pool.run('batch', { window, leaders, times }, bytesOfWindow(window))
+  const times = { pointMs: lastCompleteMs(recoveryPoint.time), nowMs: Date.now() + offsetMs }
+  return pool.run('batch', { window, leaders, times, offsetMs }, bytesOfWindow(window))
 }
 
 /** Whether the recovery point has a record that has not expired. It reads only up to the first one. */
-async function hasLiveRecords(options: RecoveryPointOptions): Promise<boolean> {
+async function hasLiveRecords(options: ReadOptions): Promise<boolean> {
   for await (const { window } of new RecoveryPointReader({ ...options, onProgress: undefined }).windows({ slices: 0 }))
     if (hasLiveKeys(await mergeBatch(options, window))) return true
   return false
@@ -267,11 +283,7 @@ async function hasLiveRecords(options: RecoveryPointOptions): Promise<boolean> {
  * Merges key ranges in worker threads while writing earlier ranges to the destination. Progress is saved in key order.
  * Resolves to the totals of the whole restore.
  */
-async function writeRecords(
-  destination: Destination,
-  plan: RestorePlan,
-  options: RecoveryPointOptions,
-): Promise<KeyCounts> {
+async function writeRecords(destination: Destination, plan: RestorePlan, options: ReadOptions): Promise<KeyCounts> {
   const { pool, signal, onProgress } = options
   await using writes = new OrderedTasks(destination.writesMax)
   await using merges = new OrderedTasks(pool.size)
@@ -309,10 +321,10 @@ async function writeRecords(
   return counts
 }
 
-const cannotResume = ({ time }: RestorePlan, why: string): BackupError =>
+const cannotResume = ({ clockSteps }: RepositoryContents, { time }: RestorePlan, why: string): BackupError =>
   new BackupError(
     'CASKADE_BAD_DESTINATION',
-    `the destination contains an unfinished restore to ${isoTimeOf(time)}, ${why}. To start over, remove its ` +
+    `the destination contains an unfinished restore to ${isoTimeOf(clockSteps, time)}, ${why}. To start over, remove its ` +
       'directory, or for a server run "caskade restore --discard --url ADDRESS", or FLUSHALL if it serves clients',
   )
 
@@ -328,9 +340,9 @@ function recoveryPointOf(
 ): RecoveryPoint & { readonly multiMaster: MultiMasterPoint } {
   const { time, timeline = '' } = plan
   const [baseName, changesTo] = plan.base.split('+')
-  const refusal = (why: string) => cannotResume(plan, why)
+  const refusal = (why: string) => cannotResume(contents, plan, why)
   if (plan.databaseId !== databaseId) throw refusal('from a different backup')
-  if (at !== undefined && at.getTime() !== lastCompleteMs(time))
+  if (at !== undefined && storeTimeOf(contents.clockSteps, at.getTime()) !== lastCompleteMs(time))
     throw refusal('which differs from the requested moment')
   const usable = usableBases(contents).find(
     ({ base, chain }) => base.name === baseName && timelineIn(chain, time) === timeline,

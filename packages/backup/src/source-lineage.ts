@@ -1,4 +1,4 @@
-import type { Catalog, Timeline, TimeSpan } from '@caskade/engine'
+import type { Catalog, ClockSteps, Timeline, TimeSpan } from '@caskade/engine'
 import { cursorAfter, timelineAt } from '@caskade/engine/internal'
 import type { TimelinePoint } from './object-name-format.js'
 import type { DatabaseSettings } from './repository.js'
@@ -25,6 +25,8 @@ export class SourceLineage {
    */
   spansAheadOfClock: readonly TimeSpan[] = []
   isCluster = false
+  /** The steps of the database's clock, as of the last `revalidate`. */
+  clockSteps: ClockSteps = []
 
   /**
    * Fetch `catalog` (the database's metadata) only after a first read of the database's change history. Until that
@@ -45,12 +47,13 @@ export class SourceLineage {
    * has restarted and begun a new timeline.
    */
   async revalidate(): Promise<DatabaseSettings> {
-    const { catalog, buckets, isCluster = false } = await this.#source.settings()
+    const { catalog, buckets, isCluster = false, clockSteps = [] } = await this.#source.settings()
     const history = catalog?.history
     if (catalog?.id !== this.#catalog.id || history?.timelines?.at(-1)?.id !== this.#timelines.at(-1)?.id)
       throw new RestartRun()
     this.spansAheadOfClock = history?.ahead ?? []
     this.isCluster = isCluster
+    this.clockSteps = clockSteps
     return {
       catalog: { ...catalog, history: history && { ...history, timelines: undefined, ahead: undefined } },
       buckets,

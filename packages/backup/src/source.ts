@@ -1,6 +1,13 @@
 import { Buffer } from 'node:buffer'
-import { type CatalogUser, historyOf, type Store, type StoreHistory, type StoreIndexes } from '@caskade/engine'
-import { inTurns, realRuntime, recordIs, visitRecords, withoutUsers } from '@caskade/engine/internal'
+import {
+  type CatalogUser,
+  type ClockSteps,
+  historyOf,
+  type Store,
+  type StoreHistory,
+  type StoreIndexes,
+} from '@caskade/engine'
+import { inTurns, offsetOf, realRuntime, recordIs, visitRecords, withoutUsers } from '@caskade/engine/internal'
 import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './backup-record-format.js'
 import { listedFraction } from './listed-fraction.js'
 import type { DatabaseSettings } from './repository.js'
@@ -67,9 +74,12 @@ export interface BackupState {
 /** The interface through which a backup reads an embedded or remote database. */
 export interface Source {
   readonly history: StoreHistory
-  /** Returns the wall-clock time in milliseconds, against which the database's timestamps are checked. */
+  /**
+   * Returns the clock plus the database's offset as of the last `settings`, in milliseconds. The database's timestamps
+   * are checked against it.
+   */
   clockMs(): number
-  settings(): Promise<DatabaseSettings & { readonly isCluster?: boolean }>
+  settings(): Promise<DatabaseSettings & { readonly isCluster?: boolean; readonly clockSteps?: ClockSteps }>
   /** Rejects with `CASKADE_FORBIDDEN` if the backup's user may not read users. */
   users(): Promise<readonly CatalogUser[]>
   dump(after: Uint8Array): Promise<DumpPage>
@@ -111,14 +121,19 @@ export function sourceOf(database: Database, signal: AbortSignal | undefined): S
 
 export function clientSource(client: RawClient, signal: AbortSignal | undefined): Source {
   const call = callOptionsWith(signal)
+  const clock = { offsetMs: 0 }
   async function dump(slot: number | undefined, args: readonly (string | Uint8Array)[]): Promise<DumpPage> {
     const [last, records] = (await client.rawCommand(['CASKADE.DUMP', ...args], call, slot)) as [Buffer, Buffer]
     return { records, last: last.length === 0 ? undefined : Buffer.from(last) }
   }
   return {
     history: client.history(call),
-    clockMs: () => Date.now(),
-    settings: async () => JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'SETTINGS', 'NESTED'], call))),
+    clockMs: () => Date.now() + clock.offsetMs,
+    async settings() {
+      const settings = JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'SETTINGS', 'NESTED'], call)))
+      clock.offsetMs = offsetOf(settings.clockSteps ?? [])
+      return settings
+    },
     users: async () => JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'USERS'], call))),
     dump: (after) => dump(undefined, [after]),
     fractionAt: (after) =>
@@ -139,7 +154,11 @@ function storeSource(store: Store): Source {
     clockMs: () => store.clock.now() - (store.clock.behindMs ?? 0),
     async settings() {
       const catalog = store.catalog?.value
-      return { catalog: catalog && { ...withoutUsers(catalog)!, logins: loginsOf(catalog) }, buckets: [] }
+      return {
+        catalog: catalog && { ...withoutUsers(catalog)!, logins: loginsOf(catalog) },
+        buckets: [],
+        clockSteps: store.clock.steps,
+      }
     },
     users: async () => store.catalog?.value?.users ?? [],
     async dump(after) {

@@ -99,7 +99,7 @@ function changeOf<K extends Key>(event: StreamEvent, decoder: RecordDecoder<K>):
       key: decoder.key(key),
       value: decoder.recordValue(withoutHead(event)),
       version,
-      expiresAt: expiresAt || undefined,
+      expiresAt: decoder.expiry(expiresAt),
       cursor,
       last,
     }

@@ -42,7 +42,7 @@ export class QuerySink<K extends Key> implements QueryStepSink {
       key: '' as K,
       value: null as unknown,
       version: versionOf(record),
-      expiresAt: record.expiresAt || undefined,
+      expiresAt: this.#decoder.expiry(record.expiresAt),
     }
     if (!(this.#isText && record.tag === valueTag.json && this.#tryBuffer(keys, start, end, record))) {
       this.finish()

@@ -8,12 +8,13 @@ import {
   ExactNumber,
   isOfCollection,
   keptBuffer,
+  type StoreClock,
   type KeyRange as StoredRange,
   textOf,
   valueTag,
   withoutHead,
 } from '@caskade/engine'
-import { parseJson, stringifyJson, typeError } from '@caskade/engine/internal'
+import { clockExpiryOf, parseJson, stringifyJson, typeError } from '@caskade/engine/internal'
 import type { Change, Entry, Key, KeyRange } from './database.js'
 
 /** Maximum nesting depth of a value. This limit also rejects circular values. */
@@ -182,9 +183,17 @@ type ValueSlice = Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd' | 'ta
 /** Decodes stored keys, values and changes into the form that a database returns, according to its `Encodings`. */
 export class RecordDecoder<K extends Key> {
   readonly #encodings: Encodings
+  readonly #clock: Pick<StoreClock, 'offsetMs'>
 
-  constructor(encodings: Encodings) {
+  /** `clock` is that of an embedded store. A server converts expiries itself. */
+  constructor(encodings: Encodings, clock: Pick<StoreClock, 'offsetMs'> = { offsetMs: 0 }) {
     this.#encodings = encodings
+    this.#clock = clock
+  }
+
+  /** Converts a stored expiry to the form that programs get. */
+  expiry(expiresAt: number): number | undefined {
+    return expiresAt === 0 ? undefined : clockExpiryOf(this.#clock.offsetMs, expiresAt)
   }
 
   /** Whether keys or values are returned as raw bytes. */
@@ -221,7 +230,7 @@ export class RecordDecoder<K extends Key> {
 
   entry(record: StoredRecord, options?: Encodings): Entry<unknown, K> {
     const { key, version, expiresAt } = record
-    return { key: this.key(key), value: this.recordValue(record, options), version, expiresAt: expiresAt || undefined }
+    return { key: this.key(key), value: this.recordValue(record, options), version, expiresAt: this.expiry(expiresAt) }
   }
 
   change(change: StoredChange): Change<unknown, K> {

@@ -135,7 +135,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     this.#reads = asyncReadsOf(store)
     this.#watchers = new StoreWatchers(store)
     this.#clock = store.clock.now
-    this.#decoder = new RecordDecoder(encodings)
+    this.#decoder = new RecordDecoder(encodings, store.clock)
     if (eviction !== undefined && store.stats().readOnlyReason === undefined) {
       this.#finishEviction = startEviction(store, eviction, options, () => this.#collector?.wake())
       caches.add(this)
@@ -433,7 +433,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
       key: this.#decoder.borrowedKey(record),
       value: this.#decoder.listedValue(record, options) as T,
       version: versionOf(record),
-      expiresAt: record.expiresAt || undefined,
+      expiresAt: this.#decoder.expiry(record.expiresAt),
     }))
   }
 

@@ -129,6 +129,7 @@ export {
   isThenable,
   kindOf,
 } from './tools/argument-types.js'
+export type { ClockStep, ClockSteps } from './tools/clock-steps.js'
 export { EventTurn } from './tools/event-turn.js'
 export { ExactNumber } from './tools/json-numbers.js'
 export { sleep } from './tools/real-timers.js'

@@ -42,10 +42,11 @@ export {
   ClockJumps,
   coversAheadSpan,
   isAheadOfClock,
+  lastStepBack,
   mergeSpans,
   withAheadSpan,
 } from './database/history/clock-lead-policy.js'
-export { isCursorOf } from './database/history/cursor-format.js'
+export { idInStoreTime, isCursorOf } from './database/history/cursor-format.js'
 export { asMultiMaster, asMultiMasterReset, bytesOfChange } from './database/history/history-format.js'
 export { encodeKeyScope, scopeOverlaps } from './database/history/key-scope-format.js'
 export { encodeMultiMasterState } from './database/history/multi-master-format.js'
@@ -85,6 +86,7 @@ export { type ChangeSubscription, futureChanges } from './log/change-subscriptio
 export { defaultSizingLimits } from './log/sizing-policy.js'
 export { lookupBytesFor } from './lsm/lookup/lookup-memory.js'
 export { checkNoBucketRecords, checkNoMemberBackup, openWholeStore } from './offline/whole-store.js'
+export { storedTimeOf } from './open.js'
 export { checkOpenOptions } from './open-options.js'
 export type { PieceList } from './records/gather-run.js'
 export type { GatheringLog } from './records/stored-record-log.js'
@@ -96,8 +98,10 @@ export { reads, withPlainReads } from './store-parts/plain-reads.js'
 export { keysPerPrefetch, prefetchAt, prefetchPlainAt, prefetchPrefixed } from './store-parts/prefetch-keys.js'
 export { PutRun } from './store-parts/put-run.js'
 export { loadedSteps, ScanWait } from './store-parts/scan-iterator.js'
+export { copyTime, settleTime } from './store-parts/settle-time.js'
 export { onAbort } from './tools/abort-listeners.js'
 export { checkInteger, describeValue, typeError, unknownOption, withoutCredentials } from './tools/argument-types.js'
+export { clockExpiryOf, clockTimeOf, offsetOf, storedExpiryOf, storeTimeOf, storeTimesOf } from './tools/clock-steps.js'
 export { dedicatedMemoryBytes, dedicateProcess, isProcessDedicated } from './tools/dedicated-process.js'
 export { threadTurn, yieldAfter, yieldIfDue } from './tools/event-turn.js'
 export { findField } from './tools/field-path.js'
@@ -106,5 +110,14 @@ export * from './tools/leak-check.js'
 export { didYouMean, nearestName } from './tools/nearest-name.js'
 export { nextTurn } from './tools/real-timers.js'
 export * from './tools/runtime.js'
+export {
+  clockDriftShare,
+  clockStepMinMs,
+  clockStepsMax,
+  offsetAfter,
+  offsetOfCopy,
+  type ReachedTime,
+  StoreTime,
+} from './tools/store-time.js'
 export { missedChangesError, tooSlowReason, WatchQueue, watchBytesMax, watchedBytes } from './watch/watch-queue.js'
 export { WatcherTable } from './watch/watcher-table.js'

@@ -81,6 +81,7 @@ const rules: Record<keyof OpenOptions, OptionRule> = {
     allows: (value) => keyRingOf(value as EncryptionOptions) !== undefined,
   },
   clock: ofType('function'),
+  time: { expected: 'an object', error: TypeError, allows: (value) => typeof value === 'object' },
   runtime: { expected: 'an object', error: TypeError, allows: (value) => typeof value === 'object' },
   onEvent: ofType('function'),
 }

@@ -17,6 +17,7 @@ import { checkNodeVersion } from './io/node-version.js'
 import type { Storage } from './io/storage.js'
 import { queueOf, runPostedJob } from './job-run.js'
 import { WorkerPool } from './jobs/worker-pool.js'
+import { ClockFile } from './log/clock-file.js'
 import type { StoreRunners } from './log/log-store.js'
 import { segmentGarbageMinFor } from './log/sizing-policy.js'
 import { memtableBytesMaxFor, policyFor } from './lsm/compaction/growth-policy.js'
@@ -31,6 +32,7 @@ import { defaultMappedBytes, defaultTableMemoryBytes, mappingFor } from './store
 import type { FeatureHost } from './store-parts/store-features.js'
 import { isProcessDedicated } from './tools/dedicated-process.js'
 import { inNextTurn, systemClock } from './tools/real-timers.js'
+import type { ReachedTime } from './tools/store-time.js'
 
 /** The background thread pool, shared by all stores. */
 const pool = new WorkerPool(new URL('./job-worker.js', import.meta.url), runPostedJob)
@@ -243,3 +245,7 @@ export function storeKind(directory: string): StoreKind | undefined {
 export function storeExists(directory: string): boolean {
   return openNodeStorage({ mmap: 'off' }).size(join(directory, currentName)) !== undefined
 }
+
+/** Returns the time that the store in `directory` has persisted. It takes no lock. */
+export const storedTimeOf = (directory: string): ReachedTime =>
+  new ClockFile(openNodeStorage({ mmap: 'off' }), directory, true, () => {}).recovered

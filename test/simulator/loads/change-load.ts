@@ -4,7 +4,7 @@ import type { SeededRandom } from '@caskade/engine/testing'
 import { machinesLost } from '../faults/quorums.js'
 import type { Plan } from '../plans/plan.js'
 import { randomStream } from '../world/random-stream.js'
-import { type SimulatedNode, wallClockBeginsMs } from '../world/simulated-node.js'
+import type { SimulatedNode } from '../world/simulated-node.js'
 import type { World } from '../world/world.js'
 import { prefixOf, WriteWatch } from '../world/write-watch.js'
 import { ChangeMirror } from './change-mirror.js'
@@ -176,7 +176,7 @@ export class ChangeLoad {
     for (const mirror of mirrors) await this.#readAll(mirror)
     for (const mirror of mirrors) found.push(await this.#readAll(mirror))
     await this.#drain()
-    const time = hybridTimeOf(wallClockBeginsMs + Math.ceil(world.nowMs) + this.#watch.clockErrorMs)
+    const time = hybridTimeOf(this.#watch.latestMs)
     for (const [i, mirror] of mirrors.entries()) {
       const hasReached = (target: number) => this.#waitUntil('the mirror has caught up', () => mirror.time >= target)
       if ((await hasReached(time)) && (await hasReached(mirror.latest)))

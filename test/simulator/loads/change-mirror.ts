@@ -3,7 +3,6 @@ import type { Level } from '@caskade/cluster/testing'
 import { cursorOf, type HistoryChange, type HistoryPage, wallMsOf } from '@caskade/engine'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { randomStream } from '../world/random-stream.js'
-import { wallClockBeginsMs } from '../world/simulated-node.js'
 import type { World } from '../world/world.js'
 import { probeKeyPrefix } from '../world/write-probe.js'
 import { prefixOf, storedValueOf, textOf, type WriteWatch } from '../world/write-watch.js'
@@ -52,7 +51,7 @@ export class ChangeMirror {
 
   /** Describes the keys whose values differ from those of a read at all replicas. Call it while nothing changes. */
   differences(found: ReadonlyMap<string, readonly Value[]>): string[] {
-    const nowMs = wallClockBeginsMs + this.#world.nowMs + this.#watch.clockErrorMs
+    const nowMs = this.#watch.latestMs
     const describe = (values: readonly Value[] = []): string =>
       values
         .filter(({ expiresAt }) => expiresAt === 0 || expiresAt > nowMs)

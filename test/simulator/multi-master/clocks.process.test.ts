@@ -4,6 +4,7 @@ import { seedWithBug } from '../bugs/bug-search.js'
 import { clockBugs } from '../bugs/clock-bugs.js'
 import { caskadeCluster, partitions } from '../clusters/caskade-cluster.js'
 import { clockPlan } from '../plans/clock-plans.js'
+import { clockStepPlan } from '../plans/clock-step-plans.js'
 import { simulationRun } from '../simulation-run.js'
 import type { World } from '../world/world.js'
 
@@ -29,6 +30,17 @@ test.for(
     const { violations, counts } = await simulationRun(clockPlan(seed), { cluster: caskadeCluster })
     expect(violations).toEqual([])
     for (const name of reached) expect(counts[`clocks.${name}`], name).toBeGreaterThan(0)
+  },
+)
+
+test.for(ciCases([...Array(12).keys()], 2, 5))(
+  'time goes on through steps of the clocks: seed %i',
+  { timeout },
+  async (seed) => {
+    const { violations, counts } = await simulationRun(clockStepPlan(seed), { cluster: caskadeCluster })
+    expect(violations).toEqual([])
+    for (const name of ['foundInTime', 'goneInTime', 'survivedSteps', 'stayedGone', 'streamed'])
+      expect(counts[`clocks.${name}`], name).toBeGreaterThan(0)
   },
 )
 

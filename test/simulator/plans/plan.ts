@@ -89,6 +89,14 @@ export interface ChangesPlan {
   readonly unharmed?: string | undefined
 }
 
+/** These nodes' clocks get an error, and the others are corrected. `how` says what happens to all nodes meanwhile. */
+export interface ClockStepPlan {
+  readonly atMs: number
+  readonly errorMs: number
+  readonly nodes: readonly number[]
+  readonly how: 'running' | 'stop' | 'crash'
+}
+
 /** A node starts with a wrong clock before the others, or is cut off from them. */
 export interface ClocksPlan {
   readonly wrongNode: number
@@ -146,6 +154,7 @@ export interface Plan {
   readonly changes?: ChangesPlan
   /** With `changes`: clients use the buckets through the router, with the buckets' names as prefixes. */
   readonly clocks?: ClocksPlan
+  readonly clockSteps?: readonly ClockStepPlan[]
   readonly faults: readonly PlannedFault[]
   /** See `NodeConfig`. Absent: never. */
   readonly recopyAfterMs?: number

@@ -16,6 +16,7 @@ import {
   type Topology,
   type TopologyChange,
 } from '@caskade/cluster/testing'
+import type { ReachedTime } from '@caskade/engine/internal'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { ProcessHost } from '@caskade/server/simulated'
 import { type Here, runOrForward } from './command-paths.js'
@@ -76,6 +77,9 @@ export class SimulatedNode {
   clock: ClusterClock | undefined
   /** The error of its wall clock in milliseconds. */
   clockErrorMs = 0
+  /** Whether its time outlasts a process, as it does in a store's CLOCK file. */
+  keepsTime = false
+  #keptTime: { readonly reached: ReachedTime; readonly atMs: number } | undefined
   clockErrorMaxMs = 0
   /** The store of multi-master records that its latest process has opened. */
   store: ReplicaStore | undefined
@@ -163,6 +167,8 @@ export class SimulatedNode {
       this.disk.crash()
       this.strongDisk.crash()
     })
+    // A reboot loses the uptime.
+    if (this.#keptTime) this.#keptTime = { ...this.#keptTime, reached: { ...this.#keptTime.reached, isExact: false } }
   }
 
   /** Ends the process without a clean stop. Its journals keep what was not synced. */
@@ -367,6 +373,10 @@ export class SimulatedNode {
     if (this.#around.hasHealth)
       this.clock = new ClusterClock({ wallMs: () => this.#wallMs(), monotonicMs: () => this.monotonicMs() })
     this.clock?.distrust()
+    if (this.#keptTime !== undefined) {
+      const { reached, atMs } = this.#keptTime
+      this.clock!.time.resume({ ...reached, timeMs: reached.timeMs + (reached.isExact ? nowMs() - atMs : 0) })
+    }
     try {
       this.process = this.#factory({
         index: this.index,
@@ -447,6 +457,8 @@ export class SimulatedNode {
 
   #end(power: () => void): void {
     if (!this.#on) return
+    if (this.keepsTime && this.process !== undefined)
+      this.#keptTime = { reached: this.clock!.time.reached, atMs: this.#around.nowMs() }
     this.#on = false
     this.#starts++
     this.#disturbed()

@@ -10,7 +10,7 @@ import {
 import type { HistorySibling } from '@caskade/engine'
 import { scopeOverlaps } from '@caskade/engine/internal'
 import type { ModelDisk } from './disk.js'
-import type { SimulatedNode } from './simulated-node.js'
+import { type SimulatedNode, wallClockBeginsMs } from './simulated-node.js'
 import type { World } from './world.js'
 import { probeKeyPrefix } from './write-probe.js'
 
@@ -62,6 +62,13 @@ export class WriteWatch {
   /** The most by which two wall clocks have differed, or one from the true time. */
   get clockErrorMs(): number {
     return 2 * Math.max(...this.#world.nodes.map(({ clockErrorMaxMs }) => clockErrorMaxMs))
+  }
+
+  /** A time that is not behind that of any node. */
+  get latestMs(): number {
+    const { nodes, nowMs } = this.#world
+    if (nodes[0]!.keepsTime) return Math.max(...nodes.map(({ wallMs }) => wallMs)) + 1000
+    return wallClockBeginsMs + Math.ceil(nowMs) + this.clockErrorMs
   }
 
   /** The oldest write that the node has, and that no published state has seen. */

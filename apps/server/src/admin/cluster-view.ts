@@ -1,7 +1,8 @@
 import type { ClusterOverview } from '@caskade/cluster'
 import { mayMissWrites, responsesNeeded } from '@caskade/cluster/internal'
-import { type Store, slotOfKey } from '@caskade/engine'
+import { type Store, type StoreClock, slotOfKey } from '@caskade/engine'
 import { bucketLabel, isMultiMaster, type MultiMasterBucket } from '../keyspace/bucket-table.js'
+import { byClock } from '../keyspace/clock-times.js'
 import { describeBucket } from '../routing/buckets/settings-rules.js'
 import { asSeenAt } from '../routing/member/advertised-addresses.js'
 import type { LocalMember } from '../routing/member/local-member.js'
@@ -100,7 +101,8 @@ export class ClusterView {
     const { overview } = this
     if (overview === undefined) return notJoined
     const { self, members, buckets, ...totals } = overview
-    const now = this.#options.clock()
+    const { offsetMs } = this.#options.store.clock
+    const now = this.#options.clock() - offsetMs
     const topology = this.#options.localMember?.node.topology
     const nodes = await Promise.all(
       members.map(async (each) => {
@@ -116,7 +118,7 @@ export class ClusterView {
         if (selfReport !== undefined) this.#lastSelfReports.set(number, selfReport)
         const member = topology?.members.find((each) => each.number === number)
         const addresses = selfReport ?? member?.clientAddresses
-        const maintenanceUntil = member?.outages?.maintenanceUntilMs ?? 0
+        const maintenanceUntil = (member?.outages?.maintenanceUntilMs ?? 0) - offsetMs
         return {
           node: number,
           state: isDead ? ('dead' as const) : ('alive' as const),
@@ -223,16 +225,16 @@ export class ClusterView {
   #localReplicaStatus(key: Buffer): KeyReplicaStatus {
     const { localMember, store } = this.#options
     if (localMember?.isClustered !== true)
-      return { leads: true, complete: true, ...recordMetadata(store.getEntry(key)) }
+      return { leads: true, complete: true, ...recordMetadata(store.clock, store.getEntry(key)) }
     const bucket = localMember.buckets?.multiMasterOf(key)
     if (bucket !== undefined) {
       const record = this.#options.bucketKeys!.localRecords(bucket).read(key, this.#options.bucketClock!.now())
-      return { leads: false, complete: true, ...recordMetadata(entryOf(key, record)) }
+      return { leads: false, complete: true, ...recordMetadata(store.clock, entryOf(key, record)) }
     }
     const partition = localMember.partitionOf(key, 0, key.length)
     const { strong } = localMember.node
     const records = strong?.readHere(partition, 0, localMember.node.now)
-    const metadata = records && localMember.unlessDamaged(() => recordMetadata(records.getEntry(key)))
+    const metadata = records && localMember.unlessDamaged(() => recordMetadata(store.clock, records.getEntry(key)))
     return { leads: strong?.status(partition)?.leads === true, complete: metadata !== undefined, ...metadata }
   }
 }
@@ -258,9 +260,9 @@ const notJoined: ClusterReport = {
   nodes: [],
 }
 
-function recordMetadata(entry: BucketEntry | undefined): Pick<KeyReplicaStatus, 'record'> {
+function recordMetadata({ steps }: StoreClock, entry: BucketEntry | undefined): Pick<KeyReplicaStatus, 'record'> {
   if (entry === undefined) return {}
-  const { version, writtenAt, expiresAt, value } = entry
+  const { version, writtenAt, expiresAt, value } = byClock(steps, entry)
   return {
     record: {
       version,

@@ -1,4 +1,4 @@
-import { inTurns, lazyImport } from '@caskade/engine/internal'
+import { clockTimeOf, inTurns, lazyImport } from '@caskade/engine/internal'
 import { sampledKeys } from '../keyspace/database-sizes.js'
 import { storeStats } from '../routing/member/store-stats.js'
 import { version } from '../version.js'
@@ -78,6 +78,6 @@ function metricSources(node: ReportedNode): MetricSources {
     history: () => router.history.stats(clusterClock.now()),
     eviction: router.eviction,
     tasks: () => taskStatuses(router),
-    scrubbedAt: () => scrub.endedAt,
+    scrubbedAt: () => clockTimeOf(store.clock.steps, scrub.endedAt),
   }
 }

@@ -16,7 +16,7 @@ import {
   type Store,
   wallMsOf,
 } from '@caskade/engine'
-import { copyCatalog, hasTemporaryHistory } from '@caskade/engine/internal'
+import { copyCatalog, copyTime, hasTemporaryHistory } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import { admitCopies } from '../routing/database/collection-gate.js'
 import { asRequestError } from '../routing/database/node-env.js'
@@ -100,11 +100,13 @@ export class ClusterCheckpoint {
     await removeLeftovers(dirname(path))
     const workDirectory = join(dirname(path), `.${basename(path)}${workSuffix}`)
     try {
+      const { clock } = this.#router.store
       await using store = await openStore(workDirectory, {
-        clock: this.#localMember.clock,
+        clock: () => this.#localMember.clock() - clock.offsetMs,
         memtableBytes: 16 << 20,
         encryption: this.#encryption,
       })
+      copyTime(clock, store)
       await this.#fill(store, options)
       await store.flush(options)
       const { catalog } = this.#router.env

@@ -215,7 +215,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     listRoute(options),
     collectionRoute(options),
     clearRoute(options, port, responseRules),
-    indexRoutes(options.router.indexes),
+    indexRoutes(options.router.indexes, options.router.store.clock),
     historyRoutes(options, port),
     userRoutes(options.users),
     bucketRoutes(options.router.clusterParts),

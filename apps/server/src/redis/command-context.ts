@@ -20,6 +20,8 @@ export interface CommandContext {
   readonly store: CommandStore
   /** Returns the current Unix time in milliseconds, against which record expiries are checked. */
   readonly clock: () => number
+  /** How far `clock` is ahead of the clock by which clients see and give times. */
+  readonly time: { readonly offsetMs: number }
   /** The timestamp for writes, in Unix milliseconds. It is read from `clock` once for several commands. */
   readonly now: number
   readonly valueBytesMax: number
@@ -36,6 +38,7 @@ export interface CommandContext {
 export class LeaderContext implements CommandContext {
   store!: PartitionStore
   readonly clock = (): number => this.store.nowMs
+  readonly time: CommandContext['time']
   now = 0
   readonly valueBytesMax: number
   readonly counters: CommandContext['counters']
@@ -44,7 +47,10 @@ export class LeaderContext implements CommandContext {
   partition = 0
   readonly partitionCount: number | undefined
 
-  constructor(node: Pick<CommandContext, 'valueBytesMax' | 'counters' | 'scripts' | 'collections' | 'partitionCount'>) {
+  constructor(
+    node: Pick<CommandContext, 'time' | 'valueBytesMax' | 'counters' | 'scripts' | 'collections' | 'partitionCount'>,
+  ) {
+    this.time = node.time
     this.valueBytesMax = node.valueBytesMax
     this.counters = node.counters
     this.scripts = node.scripts

@@ -148,7 +148,7 @@ export interface RecordCommandSpec {
     clock: () => number,
   ): boolean
   /** Writes the reply, once the key has been read or written. */
-  replyFrom(fetched: FetchedKey, out: ReplyWriter): void
+  replyFrom(fetched: FetchedKey, out: ReplyWriter, offsetMs: number): void
 }
 
 /** Argument index of a script's first key. The preceding argument is the number of keys. */

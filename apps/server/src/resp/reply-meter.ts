@@ -352,7 +352,7 @@ export class ReplyMeter {
     const { node, link, name } = this.#session
     const args = (): string[] =>
       typeof copy === 'string' ? argumentsAt(command, Buffer.from(copy.slice(start), 'latin1'), 0) : copy
-    return node.slowLog.add(args, ms, node.clock(), link.address, name)
+    return node.slowLog.add(args, ms, node.clock() - node.time.offsetMs, link.address, name)
   }
 
   /** Marks all replies produced so far as ready to send, because they need no further fsync. */

@@ -164,6 +164,7 @@ export class RespServer {
     })
     gate.listeners.add((graceMs) => endRunningCommands(this.#node, graceMs))
     const forCommands = {
+      time: store.clock,
       valueBytesMax,
       counters: new RespCounters(),
       scripts: new Scripts(
@@ -199,6 +200,7 @@ export class RespServer {
       notifications,
       effects: router.effects,
       clock,
+      time: store.clock,
       monotonic: () => router.runtime.nowMs(),
       random,
       limits,

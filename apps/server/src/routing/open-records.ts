@@ -66,6 +66,7 @@ export async function openRecords(
       ...commonOptions(config),
       store: config.store,
       clock: config.clock,
+      time: deps.clusterClock.time,
       runtime: config.runtime,
       readOnly: false,
       uniqueVersions: true,

@@ -45,7 +45,7 @@ export class SimulatedMember extends NodeRequests {
   constructor(host: ProcessHost, store: ModelStrongStore, random: () => number) {
     super(runtimeOf(host, random), undefined, host.clock)
     this.#store = store
-    this.records = engineOver(store, this.runtime)
+    this.records = engineOver(store, this.runtime, this.clusterClock)
     this.onCollection = undefined
     store.writeListener = undefined
     this.requests = new MultiMasterRequests(() => host.after(0, () => this.requests.run(this.core!, this.now)))
@@ -116,7 +116,7 @@ function runtimeOf(host: ProcessHost, random: () => number): Runtime {
 /**
  * Adapts the simulator's model of a store to the part of the engine's `Store` interface that the server's features use.
  */
-function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
+function engineOver(store: ModelStrongStore, runtime: Runtime, clock: ClusterClock | undefined): Store {
   const { records } = store
   // Always pass `keysOnly`, even if it is false. The simulator's store counts the records that the replication protocol
   // scans, and leaves a scan out of that count if this option is present.
@@ -124,7 +124,16 @@ function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
   const methods = {
     isFormatRaised: true,
     capabilities: { ordered: true },
-    clock: { now: runtime.wallMs, hasExpired: (expiresAt: number) => expiresAt <= runtime.wallMs() },
+    clock: {
+      now: runtime.wallMs,
+      hasExpired: (expiresAt: number) => expiresAt <= runtime.wallMs(),
+      get offsetMs() {
+        return clock?.time.offsetMs ?? 0
+      },
+      get steps() {
+        return clock?.time.steps ?? []
+      },
+    },
     borrow(source: Uint8Array, start: number, end: number) {
       const record = records.borrow(source, start, end)
       return record?.expiresAt && record.expiresAt <= runtime.wallMs() ? undefined : record

@@ -141,6 +141,7 @@ export class SimulatedServer {
       commands,
       collections,
       clock,
+      time: router.store.clock,
       random,
       monotonic: runtime.nowMs,
       partitionCount: options.partitions,

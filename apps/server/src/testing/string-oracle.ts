@@ -68,6 +68,7 @@ export function runOnString(
     store,
     clock: () => nowMs,
     now: nowMs,
+    time: { offsetMs: 0 },
     valueBytesMax: 1 << 20,
     counters,
     collections,

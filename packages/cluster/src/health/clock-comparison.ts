@@ -122,7 +122,7 @@ export class ClockComparison {
         ? countWithReading(voters) >= majorityOf(voters)
         : rows.some((each) => 2 * countWithReading(each.at(-1)!.owners) >= each.at(-1)!.owners.length)
     const hasConfirmedPeer = readings.some(({ correctionMs }) => correctionMs !== undefined)
-    const correctionMs = fallbackCorrectionMs(readings, clock.lowerBoundMs - clock.machineMs)
+    const correctionMs = fallbackCorrectionMs(readings, clock.lowerBoundMs - clock.time.offsetMs - clock.machineMs)
     const hasWaited = (sinceMs = nowMs): boolean => nowMs - sinceMs >= disagreementMs
     this.#reachesPeerSinceMs = readings.length > 0 ? (this.#reachesPeerSinceMs ?? nowMs) : undefined
     this.#reachesEnoughSinceMs = couldServe || hasConfirmedPeer ? (this.#reachesEnoughSinceMs ?? nowMs) : undefined
@@ -138,7 +138,7 @@ export class ClockComparison {
    */
   #catchUpWithJournal(readings: readonly PeerClock[]): void {
     const clock = this.#clock
-    const minMs = this.#journalMs() - clock.machineMs
+    const minMs = this.#journalMs() - clock.time.offsetMs - clock.machineMs
     if (readings.length === 0 || minMs <= clock.correctionMs) return
     const correctionMs = fallbackCorrectionMs(readings, minMs)
     if (correctionMs > clock.correctionMs + clockOffsetMaxMs) clock.correct(correctionMs)

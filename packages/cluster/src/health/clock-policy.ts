@@ -12,7 +12,7 @@ export const clockOffsetMaxMs = 1000
  * Each power loss moves the times in a journal up to 10 seconds ahead. A clock that is behind them by less than this may
  * therefore be right.
  */
-const journalLeadMaxMs = 60_000
+export const journalLeadMaxMs = 60_000
 
 /** A sample of another node's clock, taken in one round trip. */
 export interface ClockReading {

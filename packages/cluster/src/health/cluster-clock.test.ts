@@ -28,7 +28,7 @@ test.for([1e9, -1e9, 1500])('no reading shows a jump of %i ms before it is confi
   Object.assign(machine, { nowMs: 100, errorMs })
   expect([clock.now(), clock.machineMs]).toEqual([beginMs + 100, beginMs + 100 + errorMs])
   clock.correct(0)
-  expect(clock.now()).toBe(beginMs + 100 + errorMs)
+  expect([clock.now(), clock.time.offsetMs]).toEqual([beginMs + 100 + Math.max(0, errorMs), Math.max(0, -errorMs)])
 })
 
 test('a pause between the readings of the two clocks is no jump', () => {

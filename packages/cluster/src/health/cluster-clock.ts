@@ -1,3 +1,4 @@
+import { clockDriftShare, offsetAfter, StoreTime } from '@caskade/engine/internal'
 import type { MemberNumber } from '../port/identity.js'
 import { presentMembers, type Topology } from '../port/topology.js'
 import { clockOffsetMaxMs } from './clock-policy.js'
@@ -13,12 +14,6 @@ export interface MachineClocks {
 }
 
 /**
- * Fraction by which the rates of the wall clock and the monotonic clock may differ. A larger difference counts as a
- * wall clock jump rather than as drift.
- */
-const driftShare = 0.125
-
-/**
  * Whether this member adopts another time if its own clock disagrees: the majority's, or in a two-node cluster the
  * first node's.
  */
@@ -27,13 +22,16 @@ export const canBeOutvoted = (topology: Topology, member: MemberNumber): boolean
 
 /**
  * The wall clock for all timestamps and expiry on a node: the system clock plus a correction, which is 0 while the
- * system clock agrees with the majority. `ClockComparison` sets the correction.
+ * system clock agrees with the majority. `ClockComparison` sets the correction. If the corrected clock is
+ * itself set back, `time` adds an offset.
  *
  * While `isGuarded` is set, `now` offsets any jump of the system clock with an opposite correction, until the other
  * members' clocks have been checked. Between `distrust` and the first correction, `now` returns only a lower bound of
  * the true time, and `guessMs` has an estimate.
  */
 export class ClusterClock {
+  /** The node's store persists it, and `SharedOffset` keeps it equal to those of the other members. */
+  readonly time: StoreTime
   /** The last reading of the machine's wall clock. */
   machineMs: number
   correctionMs = 0
@@ -62,6 +60,7 @@ export class ClusterClock {
 
   constructor(machine: MachineClocks) {
     this.#machine = machine
+    this.time = new StoreTime(machine.monotonicMs)
     this.machineMs = machine.wallMs()
     this.#readAtMs = machine.monotonicMs()
   }
@@ -73,22 +72,27 @@ export class ClusterClock {
   readonly now = (): number => {
     const wallMs = this.#machine.wallMs()
     if (wallMs !== this.machineMs) this.#advance(wallMs)
-    return this.isKnown ? wallMs + this.correctionMs : Math.min(wallMs, this.lowerBoundMs)
+    return this.isKnown ? this.time.at(wallMs + this.correctionMs) : Math.min(wallMs, this.lowerBoundMs)
   }
 
   /** See `Now.guessMs`. It belongs to the last call of `now`. */
   get guessMs(): number | undefined {
-    return this.isKnown ? undefined : Math.floor(this.machineMs + this.guessCorrectionMs)
+    return this.isKnown ? undefined : this.#guess()
+  }
+
+  #guess(): number {
+    const clockMs = Math.floor(this.machineMs + this.guessCorrectionMs)
+    return clockMs + (this.time.offsetMs && offsetAfter(this.time.reached, clockMs))
   }
 
   /** A lower bound of the true time. Valid only while `isKnown` is false. */
   get lowerBoundMs(): number {
-    return Math.floor(this.#boundBaseMs + this.#readAtMs * (1 - driftShare))
+    return Math.floor(this.#boundBaseMs + this.#readAtMs * (1 - clockDriftShare))
   }
 
   set lowerBoundMs(timeMs: number) {
     this.now()
-    this.#boundBaseMs = Math.max(1, timeMs) - this.#readAtMs * (1 - driftShare)
+    this.#boundBaseMs = Math.max(1, timeMs) - this.#readAtMs * (1 - clockDriftShare)
   }
 
   /**
@@ -98,6 +102,7 @@ export class ClusterClock {
   distrust(): void {
     this.isGuarded = true
     this.lowerBoundMs = 0
+    this.time.resume({ timeMs: 0, steps: [], isExact: false })
     if (this.#agreesInProcess()) return
     this.isKnown = false
     this.unconfirmedSinceMs = this.#readAtMs
@@ -109,7 +114,7 @@ export class ClusterClock {
   }
 
   correct(correctionMs: number): void {
-    if (!this.isKnown) this.startCorrectionMs += correctionMs
+    if (!this.isKnown) this.startCorrectionMs += this.time.at(this.machineMs + correctionMs) - this.machineMs
     this.correctionMs = correctionMs
     this.isKnown = true
     this.unconfirmedSinceMs = undefined
@@ -119,7 +124,7 @@ export class ClusterClock {
     const nowMs = this.#machine.monotonicMs()
     const elapsedMs = nowMs - this.#readAtMs
     const jumpMs = wallMs - this.machineMs - elapsedMs
-    const isJump = Math.abs(jumpMs) > clockOffsetMaxMs + driftShare * elapsedMs
+    const isJump = Math.abs(jumpMs) > clockOffsetMaxMs + clockDriftShare * elapsedMs
     // A process pause between the two clock reads looks like a backward jump, so read the wall clock again to rule that
     // out.
     if (isJump && jumpMs < 0 && this.#machine.wallMs() - wallMs > clockOffsetMaxMs / 2) return

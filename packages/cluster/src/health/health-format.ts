@@ -1,3 +1,4 @@
+import { clockStepsMax, type ReachedTime } from '@caskade/engine/internal'
 import { ByteReader } from '../wire/byte-reader.js'
 import { written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
@@ -9,6 +10,8 @@ import { type HealthMetrics, type UnfitReason, unfitReasons } from './verdict-po
 export const healthType = { ping: messageTypeBase.health, pong: messageTypeBase.health + 1 } as const
 
 const version = 1
+/** The version of a message that has a `time`. */
+const timedVersion = 2
 /** The bit for `isWarming`, in the byte that also has one bit per failed health check. */
 const warmingBit = 0x80
 
@@ -27,12 +30,14 @@ export interface HealthMessage extends HealthReport {
   readonly confirmedMs: number
   /** Number of jumps of the sender's system clock. See `ClusterClock.jumps`. */
   readonly jumps: number
+  /** See `SharedOffset.report`. */
+  readonly time?: ReachedTime | undefined
 }
 
 export function encodeHealth(message: HealthMessage): Uint8Array {
-  const { reasons, starvedShare, crashes, jumps, syncMs, token, machineMs, confirmedMs } = message
+  const { reasons, starvedShare, crashes, jumps, syncMs, token, machineMs, confirmedMs, time } = message
   return written((writer) => {
-    writer.u8(version)
+    writer.u8(time === undefined ? version : timedVersion)
     writer.u8(
       reasons.reduce((bits, reason) => bits | (1 << unfitReasons.indexOf(reason)), message.isWarming ? warmingBit : 0),
     )
@@ -40,13 +45,20 @@ export function encodeHealth(message: HealthMessage): Uint8Array {
     writer.u8(crashes)
     writer.u32(jumps)
     for (const value of [syncMs, token, machineMs, confirmedMs]) writer.u53(Math.max(0, Math.floor(value)))
+    if (time === undefined) return
+    writer.u53(Math.max(0, Math.floor(time.timeMs)))
+    writer.u8(Number(time.isExact))
+    writer.u8(time.steps.length)
+    for (const { atMs, offsetMs } of time.steps) for (const value of [atMs, offsetMs]) writer.u53(value)
   })
 }
 
 export function decodeHealth(body: Uint8Array): HealthMessage {
   const reader = new ByteReader()
   reader.reset(body)
-  if (reader.u8() !== version) throw new MalformedFrameError(0, 'the health message has an unknown version')
+  const given = reader.u8()
+  if (given !== version && given !== timedVersion)
+    throw new MalformedFrameError(0, 'the health message has an unknown version')
   const bits = reader.u8()
   const message = {
     reasons: unfitReasons.filter((_, bit) => (bits >> bit) & 1),
@@ -58,9 +70,16 @@ export function decodeHealth(body: Uint8Array): HealthMessage {
     token: reader.u53(),
     machineMs: reader.u53(),
     confirmedMs: reader.u53(),
+    ...(given === timedVersion && { time: readTime(reader) }),
   }
   reader.expectEnd()
   return message
+}
+
+function readTime(reader: ByteReader): ReachedTime {
+  const [timeMs, isExact, length] = [reader.u53(), reader.u8() !== 0, reader.u8()]
+  if (length > clockStepsMax) throw new MalformedFrameError(0, 'the health message has too many clock steps')
+  return { timeMs, isExact, steps: Array.from({ length }, () => ({ atMs: reader.u53(), offsetMs: reader.u53() })) }
 }
 
 /**

@@ -19,6 +19,7 @@ import {
   type HealthReport,
   healthType,
 } from './health-format.js'
+import { SharedOffset } from './shared-offset.js'
 import { StarvationMeter } from './starvation-meter.js'
 import { type SyncSource, SyncWatch } from './sync-watch.js'
 import {
@@ -95,6 +96,7 @@ const noReasons: readonly UnfitReason[] = []
  */
 export class Health implements ColdReceiver, Fitness {
   readonly clocks: ClockComparison
+  readonly offset: SharedOffset
   shouldYield = false
   readonly #deps: HealthDeps
   readonly #startedAtMs: number
@@ -120,6 +122,7 @@ export class Health implements ColdReceiver, Fitness {
     this.#startedAtMs = this.#roundAtMs = monotonicMs
     this.#jumps = clock.jumps
     this.clocks = new ClockComparison(self, clock, deps.journalMs)
+    this.offset = new SharedOffset(self, clock, deps.journalMs)
     this.#meter = new StarvationMeter(monotonicMs, deps.cpuMs)
     storeErrorOf(() => {
       if (store.lostUnsynced && deps.ignoresCrashes !== true) this.#crashes = decodeCrashes(store.getMeta(crashesName))
@@ -221,13 +224,20 @@ export class Health implements ColdReceiver, Fitness {
     const isDue = nowMs >= this.#pingsAtMs
     if (!isDue && !this.#hasNewReading) return false
     this.#hasNewReading = false
-    this.clocks.decide(this.#deps.topology(), nowMs)
+    this.#decideTime(nowMs)
     if (!isDue) return true
     if (nowMs >= this.#roundAtMs + roundMs) this.#evaluate(nowMs)
     this.#pingsAtMs = nowMs < this.#unconfirmedSinceMs + fastPingMs ? nowMs + retryMs : this.#roundAtMs + roundMs
     for (const [id, { number }] of presentMembers(this.#deps.topology()))
       if (number !== this.#deps.self) this.#ping(id, nowMs)
     return true
+  }
+
+  #decideTime(nowMs: number): void {
+    const [{ clock }, topology] = [this.#deps, this.#deps.topology()]
+    if (!clock.isKnown) this.offset.resume(topology, nowMs)
+    this.clocks.decide(topology, nowMs)
+    if (clock.isKnown) this.offset.agree(topology, nowMs)
   }
 
   #checkForJump(): void {
@@ -300,6 +310,7 @@ export class Health implements ColdReceiver, Fitness {
     this.#checkForJump()
     this.#reports.set(member, { ...message, round: this.#round })
     if (reasons.join() !== (before?.reasons ?? noReasons).join()) changed()
+    this.offset.record(member, message.time ?? { timeMs: confirmedMs || peerMs, steps: [], isExact: true }, nowMs)
     if (jumps !== before?.jumps) this.clocks.forget(member)
     if (type === healthType.ping) {
       this.#send(from, healthType.pong, token)
@@ -328,6 +339,7 @@ export class Health implements ColdReceiver, Fitness {
   #send(to: NodeId, type: number, token: number): void {
     const { machineMs, correctionMs, jumps } = this.#deps.clock
     const confirmedMs = this.clocks.isConfirmed ? machineMs + correctionMs : 0
-    this.#deps.send(to, type, encodeHealth({ ...this.#ownReport, token, machineMs, confirmedMs, jumps }))
+    const time = this.offset.report(this.#deps.topology())
+    this.#deps.send(to, type, encodeHealth({ ...this.#ownReport, token, machineMs, confirmedMs, jumps, time }))
   }
 }

@@ -55,6 +55,8 @@ export const gates = {
   },
   /** The pages of collections may have redo records. */
   redoRecords: { protocol: 12, text: 'A small change to a large hash, set or sorted set writes no whole pages.' },
+  /** Members share an offset to their clocks, which health messages carry. */
+  clockOffset: { protocol: 12, text: 'Expiry, streams and backups go on after the clocks were set back.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -102,6 +102,7 @@ export class ClusterHistory implements StoreHistory {
         get catalog() {
           return node.topology?.catalog?.value
         },
+        clock: store.records.clock,
         read: (after, pageBytes) => this.#read(after, pageBytes),
         pause: async () => {
           await this.#node.runtime.sleep(Math.max(1, this.#polledAtMs + pollMs - this.#node.runtime.nowMs()))

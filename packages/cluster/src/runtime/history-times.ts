@@ -4,6 +4,7 @@ import {
   ClockJumps,
   coversAheadSpan,
   isAheadOfClock,
+  lastStepBack,
   newTimelineId,
   withAheadSpan,
   withTimeline,
@@ -42,8 +43,9 @@ export class HistoryTimes {
     this.#catalog = catalog
     this.#ownId = newTimelineId(node.runtime)
     const { wallMs, machineMs = wallMs } = node.now
+    const { clusterClock } = node
     this.#startedMs =
-      Math.floor(machineMs) - (node.clusterClock?.isKnown === false ? node.clusterClock.startCorrectionMs : 0)
+      Math.floor(clusterClock?.isKnown === false ? machineMs : wallMs) - (clusterClock?.startCorrectionMs ?? 0)
     this.#records = records
   }
 
@@ -105,6 +107,11 @@ export class HistoryTimes {
     const time = history && this.#node.strong?.times.latest
     const { wallMs, monotonicMs } = this.#node.now
     this.#jumps.observe(hybridTimeOf(wallMs))
+    const step = history && lastStepBack(history, this.#node.clusterClock?.time.steps ?? [])
+    if (step !== undefined)
+      await this.#change((found) =>
+        withAheadSpan(found, { from: aheadSpanStart(this.#records, found, step.from, this.#jumps), to: step.to }),
+      )
     if (time && isAheadOfClock(time, wallMs) && !coversAheadSpan(history, { from: hybridTimeOf(wallMs), to: time })) {
       const reports = await this.#gather()
       await this.#change((found) => {

@@ -2,8 +2,7 @@ import { statfsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openRecordLog, openStore, type Store, type StoreEvent } from '@caskade/engine'
-import type { GatheringLog, Runtime } from '@caskade/engine/internal'
-import { lazyImport, openWitnesses } from '@caskade/engine/internal'
+import { type GatheringLog, lazyImport, openWitnesses, type Runtime, settleTime } from '@caskade/engine/internal'
 import { crashesName } from '../health/health-format.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import { generationsName } from '../node/generation-format.js'
@@ -82,6 +81,7 @@ export class NodeStores {
     this.records = this.add(await this.#options.openRecords({ beforeFlush, isMember: true }))
     this.records.catalog?.takeBack()
     endStoredTransactions(this.records)
+    await settleTime(this.records, (reason) => this.#options.sink.event('time-not-resumed', { reason }))
   }
 
   async openState(): Promise<{ engine: Store; state: ReplicaStore }> {

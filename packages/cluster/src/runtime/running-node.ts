@@ -329,6 +329,11 @@ export class RunningNode extends NodeRequests {
     return this.core?.health?.clocks.offsetMs ?? 0
   }
 
+  /** See `SharedOffset.stuckMs`. */
+  get stuckMs(): number {
+    return this.core?.health?.offset.stuckMs ?? 0
+  }
+
   /** How far the times that this node has stored or heard of lie in the future, because a clock was once ahead. */
   get futureTimes(): FutureTimes {
     const { now } = this

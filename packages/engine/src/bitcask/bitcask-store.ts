@@ -60,6 +60,7 @@ import { abortable } from '../store-parts/long-operations.js'
 import { OpenSnapshots } from '../store-parts/open-snapshots.js'
 import { reads } from '../store-parts/plain-reads.js'
 import { scanFromIterator } from '../store-parts/scan-iterator.js'
+import { settleTime } from '../store-parts/settle-time.js'
 import { inNextTurn } from '../tools/real-timers.js'
 import { ActiveFile } from './active-file.js'
 import { bareCatalogOf } from './bare-catalog.js'
@@ -262,6 +263,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
         clockFile,
       )
       await store.background.start()
+      if (!readOnly)
+        await settleTime(store, (reason) => onEvent({ level: 'warn', name: 'time-not-resumed', details: { reason } }))
       return store
     })
   }

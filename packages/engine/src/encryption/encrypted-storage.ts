@@ -25,6 +25,7 @@ export function withEncryption(disk: Storage, keys: KeyRing | undefined, newCiph
     mapped: false,
     encryptedOn: disk,
     salvaging: () => withEncryption(forSalvage(disk), keys, newCipher),
+    bootTime: disk.bootTime,
     witnesses: disk.witnesses,
     makeDirectory: (path) => disk.makeDirectory(path),
     removeDirectory: (path) => disk.removeDirectory(path),

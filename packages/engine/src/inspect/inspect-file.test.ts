@@ -41,7 +41,8 @@ const dumps = (directory: string, mmap: 'auto' | 'off') =>
 
 test.each(['auto', 'off'] as const)('every kind of file of an lsm store, mmap %s', async (mmap) => {
   const text = dumps(await store(), mmap)
-  expect(Object.keys(text).sort()).toEqual(['.log', '.sst', 'CURRENT', 'MANIFEST'])
+  expect(Object.keys(text).sort()).toEqual(['.log', '.sst', 'CLOCK', 'CURRENT', 'MANIFEST'])
+  expect(text.CLOCK).toMatch(/time \d+, \S+Z, checksum ok/)
   expect(text['.sst']).toContain(
     'put "in a table" = "value \\xff \\"quoted\\"" sequence 1 tag 3 expires 4102444800000 written 77',
   )

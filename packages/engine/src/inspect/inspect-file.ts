@@ -6,12 +6,13 @@ import { type EncryptionOptions, keyRingOf } from '../interface/key-ring.js'
 import { openNodeStorage } from '../io/node-storage.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
-import { readSlot, slotBytes } from '../log/clock-format.js'
+import { readSlot } from '../log/clock-format.js'
 import { salvageTable } from '../lsm/repair/table-salvage.js'
 import { BlockCache } from '../lsm/table/block-cache.js'
 import { TableReader } from '../lsm/table/table-reader.js'
 import { clockName, parseFileName } from '../manifest/file-names.js'
 import { currentName, decodeCurrent, decodeManifest } from '../manifest/manifest-format.js'
+import { offsetOf } from '../tools/clock-steps.js'
 import { inspectKeydir } from './inspect-keydir.js'
 import { inspectSegment } from './inspect-segment.js'
 import { escaped, hex, line, recordText } from './inspect-text.js'
@@ -53,8 +54,10 @@ export function* inspectFile(
 
 function* inspectClock(bytes: Uint8Array): Generator<string> {
   for (const slot of [0, 1]) {
-    const timeMs = readSlot(bytes, slot)
-    yield line(slot * slotBytes, timeMs === 0 ? 'no time' : `time ${timeMs}, ${new Date(timeMs).toJSON()}, checksum ok`)
+    const { timeMs = 0, steps = [] } = readSlot(bytes, slot) ?? {}
+    const offset = steps.length === 0 ? '' : `, ${offsetOf(steps)} ms ahead of the clock`
+    const text = timeMs === 0 ? 'no time' : `time ${timeMs}, ${new Date(timeMs).toJSON()}${offset}, checksum ok`
+    yield line((slot * bytes.length) >> 1, text)
   }
 }
 

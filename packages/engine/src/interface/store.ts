@@ -1,4 +1,6 @@
+import type { ClockSteps } from '../tools/clock-steps.js'
 import type { Runtime } from '../tools/runtime.js'
+import type { StoreTime } from '../tools/store-time.js'
 import type { Batches } from './batches.js'
 import type { StoreCatalog } from './catalog.js'
 import type { EncryptionOptions } from './key-ring.js'
@@ -26,7 +28,7 @@ export interface StoreCapabilities {
 export interface WriteOptions {
   /**
    * Expiry time in milliseconds since the epoch. 0 means that the record never expires. For a TTL, pass
-   * `store.clock.now() + ttlMs`.
+   * `store.clock.now() + ttlMs`. For a moment by the system clock, add `store.clock.offsetMs`.
    * @default 0
    */
   expiresAt?: number
@@ -281,7 +283,8 @@ export interface StoreStats {
 
 /**
  * The clock by which a store's records expire. It follows the `clock` option, by default the system clock, but never
- * runs backwards.
+ * runs backwards: if that clock is set back, this one runs on ahead of it. All times of a store's records and history
+ * are by this clock.
  */
 export interface StoreClock {
   /**
@@ -291,7 +294,11 @@ export interface StoreClock {
   readonly now: () => number
   /** The value that `now` last returned, in milliseconds since the epoch. */
   readonly latestMs: number
-  /** How far the system clock (the `clock` option) is behind `latestMs`, in milliseconds. */
+  /** How far the store's time runs ahead of the system clock, in milliseconds. It is 0 unless that was set back. */
+  readonly offsetMs: number
+  /** The latest changes of `offsetMs`, oldest first. */
+  readonly steps: ClockSteps
+  /** For how long the store's time stands still, as after a small correction of the system clock, in milliseconds. */
   readonly behindMs?: number
   /**
    * Lets the store's time, which normally never decreases, fall back to the time of the `clock` option. Use it only on
@@ -1057,11 +1064,18 @@ export interface OpenOptions extends LockWaitOptions {
    */
   encryption?: EncryptionOptions | undefined
   /**
-   * Returns the current time in milliseconds since the epoch. Records expire by the latest time that it has returned,
-   * so setting it back does not revive them.
+   * Returns the current time in milliseconds since the epoch. Setting it back neither revives expired records nor
+   * stops others from expiring. See `StoreClock`.
    * @default Date.now
    */
   clock?: () => number
+  /**
+   * The owner of the offset that `clock` already includes. This option is for Caskade's own server, and any release may
+   * change it.
+   * @default the store's own
+   * @group Advanced
+   */
+  time?: StoreTime | undefined
   /**
    * Timers and randomness for the history and background tasks. This option is for Caskade's own server and tests, and
    * any release may change it.

@@ -3,6 +3,7 @@ import { dirname } from 'node:path'
 // Import the real timers, because a test may replace the global ones with fakes. A fake interval never ends, so the
 // test could never finish running all pending timers.
 import { clearInterval, setInterval } from 'node:timers'
+import { bootTime } from './boot-time.js'
 import { isCopyOnWrite } from './copy-on-write.js'
 import { lockDirectory, lockMethods } from './file-lock.js'
 import { installedMmap, type MmapModule } from './load-mmap.js'
@@ -46,6 +47,7 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
     makeDirectory: (path) => attempt('create', path, () => makeDirectories(path)),
     removeDirectory: (path) => attempt('remove', path, () => removeEmptyDirectory(path)),
     space: diskBytes,
+    bootTime,
     witnesses:
       process.platform === 'darwin' && native !== undefined
         ? posixWitnesses(native)

@@ -35,6 +35,8 @@ export interface Storage {
    */
   space(directory: string): DiskBytes
   readonly witnesses: Witnesses
+  /** Tells how long the machine has been running, by which a later process knows how much time has passed. */
+  readonly bootTime?: (() => BootTime | undefined) | undefined
   /**
    * Returns an identity, such as the inode, that changes if the file at `path` is replaced. Returns `undefined` if the
    * file or its directory does not exist.
@@ -119,6 +121,12 @@ export interface Witness {
   readonly id: string
   set(value: number): void
   close(): void
+}
+
+export interface BootTime {
+  /** A nonzero number below 2^32 that differs between machines, and after each reboot. */
+  readonly id: number
+  readonly uptimeMs: number
 }
 
 export interface DiskBytes {

@@ -1,12 +1,12 @@
-import { viewOf } from '../bytes/bytes.js'
 import { CaskadeError } from '../errors/errors.js'
 import type { StoreEvent } from '../interface/store.js'
 import { readWhole } from '../io/read-whole.js'
 import type { SegmentFile, Storage } from '../io/storage.js'
 import { writeWhole } from '../io/write-whole.js'
 import { clockPath } from '../manifest/file-names.js'
-import type { ClockPersistence } from '../store-parts/expiry-clock.js'
-import { clockFileBytes, readSlot, slotBytes, writeSlot } from './clock-format.js'
+import type { ClockPersistence, SavedTime } from '../store-parts/expiry-clock.js'
+import { offsetOf } from '../tools/clock-steps.js'
+import { clockFileBytes, newestSlot, slotBytes, writeSlot } from './clock-format.js'
 
 /**
  * Persists the time of the store's `ExpiryClock`, which decides whether records have expired, in the CLOCK file.
@@ -16,18 +16,19 @@ import { clockFileBytes, readSlot, slotBytes, writeSlot } from './clock-format.j
  * mapped. No record depends on this file, so write failures are only reported as warnings.
  */
 export class ClockFile implements ClockPersistence {
+  readonly recovered: SavedTime
   readonly recoveredMs: number
   readonly #storage: Storage
   readonly #directory: string
   readonly #onEvent: (event: StoreEvent) => void
-  #open: { file: SegmentFile; view: DataView } | undefined
-  /** Which of the file's two slots to write next: the one with the older time. */
-  #slot: number
-  /** The time still to be written after a failed write, or 0. */
-  #unwrittenMs = 0
-  #writtenMs = 0
-  /** The time that the latest fsync covers. */
+  #file: SegmentFile | undefined
+  #serial: number
+  /** What is still to be written after a failed write. */
+  #unwritten: SavedTime | undefined
+  #written: SavedTime | undefined
+  /** What the latest fsync covers. */
   #syncedMs = 0
+  #syncedOffsetMs: number
   #isNameSynced = false
   #syncing: Promise<void> | undefined
   #isStopped: boolean
@@ -38,60 +39,65 @@ export class ClockFile implements ClockPersistence {
     this.#onEvent = onEvent
     this.#isStopped = readOnly
     const path = clockPath(directory)
-    const bytes = storage.identify(path) === undefined ? new Uint8Array() : readWhole(storage, path)
-    const [first, second] = [readSlot(bytes, 0), readSlot(bytes, 1)]
-    this.recoveredMs = Math.max(first, second)
-    this.#slot = first > second ? 1 : 0
+    const slot = storage.identify(path) === undefined ? undefined : newestSlot(readWhole(storage, path))
+    const { timeMs = 0, serial = 0, boot, isHeld = true, steps = [] } = slot ?? {}
+    const now = boot && storage.bootTime?.()
+    const elapsedMs = now !== undefined && now.id === boot!.id ? now.uptimeMs - boot!.uptimeMs : -1
+    this.recovered = { timeMs: timeMs + Math.max(0, elapsedMs), steps, isExact: elapsedMs >= 0, isHeld }
+    this.recoveredMs = timeMs
+    this.#serial = serial
+    this.#syncedOffsetMs = offsetOf(steps)
   }
 
-  persist(timeMs: number): void {
+  persist(saved: SavedTime): void {
     // After a failed write, leave retries to the periodic `flush`. Reading an expired record also calls this method,
     // and not every such read should retry the write.
-    if (this.#unwrittenMs === 0) this.#write(timeMs)
-    else this.#unwrittenMs = timeMs
+    if (this.#unwritten === undefined) this.#write(saved)
+    else this.#unwritten = { ...saved, isExact: false }
   }
 
-  #write(timeMs: number): void {
+  #write(saved: SavedTime): void {
     if (this.#isStopped) return
     try {
-      this.#open ??= this.#openFile()
-      const { file, view } = this.#open
-      const start = this.#slot * slotBytes
-      writeSlot(file.bytes, view, this.#slot, timeMs)
-      file.commit(start, start + slotBytes)
-      this.#slot ^= 1
-      this.#writtenMs = timeMs
-      this.#unwrittenMs = 0
+      this.#file ??= this.#openFile(saved)
+      const start = writeSaved(this.#storage, this.#file.bytes, saved, this.#serial + 1)
+      this.#file.commit(start, start + slotBytes)
+      this.#serial++
+      this.#written = saved
+      this.#unwritten = undefined
     } catch (error) {
-      if (this.#unwrittenMs === 0) this.#warn(error)
-      this.#unwrittenMs = timeMs
+      if (this.#unwritten === undefined) this.#warn(error)
+      this.#unwritten = { ...saved, isExact: false }
     }
   }
 
-  #openFile(): { file: SegmentFile; view: DataView } {
+  #openFile(saved: SavedTime): SegmentFile {
     const storage = this.#storage
     const path = clockPath(this.#directory)
-    const isIntact = storage.size(path) === clockFileBytes
-    if (!isIntact) storage.remove(path)
-    const file = isIntact
-      ? storage.resumeSegment(path, clockFileBytes)
-      : storage.createSegment(path, clockFileBytes, clockFileBytes)
-    try {
-      return { file, view: viewOf(file.bytes) }
-    } catch (error) {
-      file.close()
-      throw error
+    const size = storage.size(path)
+    if (size === undefined) return storage.createSegment(path, clockFileBytes, clockFileBytes)
+    if (size !== clockFileBytes) {
+      // Replace a file of version 1 atomically, so that no crash loses its time.
+      const next = `${path}.new`
+      storage.remove(next)
+      writeClockFile(storage, next, saved)
+      storage.rename(next, path)
+      this.#serial = 0
     }
+    return storage.resumeSegment(path, clockFileBytes)
   }
 
   /**
-   * Retries a failed write, and starts an asynchronous fsync unless an earlier one covers `neededMs`. Call it
-   * periodically.
+   * Retries a failed write, and starts an asynchronous fsync unless an earlier one covers `neededMs` and the present
+   * offset. Call it periodically.
    */
   flush(neededMs: number): void {
-    if (this.#unwrittenMs !== 0) this.#write(this.#unwrittenMs)
-    if (Math.min(neededMs, this.#writtenMs) <= this.#syncedMs || this.#syncing !== undefined || this.#isStopped) return
-    this.#syncedMs = this.#writtenMs
+    if (this.#unwritten !== undefined) this.#write(this.#unwritten)
+    if (this.#written === undefined || this.#syncing !== undefined || this.#isStopped) return
+    const { timeMs, steps } = this.#written
+    if (Math.min(neededMs, timeMs) <= this.#syncedMs && offsetOf(steps) === this.#syncedOffsetMs) return
+    this.#syncedMs = timeMs
+    this.#syncedOffsetMs = offsetOf(steps)
     this.#syncing = this.#sync()
       .catch((error) => this.#warn(error))
       .finally(() => {
@@ -102,7 +108,7 @@ export class ClockFile implements ClockPersistence {
   async #sync(): Promise<void> {
     if (!this.#isNameSynced) await this.#storage.syncDirectoryLater(this.#directory)
     this.#isNameSynced = true
-    await this.#open!.file.syncLater()
+    await this.#file!.syncLater()
   }
 
   #warn(error: unknown): void {
@@ -115,19 +121,22 @@ export class ClockFile implements ClockPersistence {
     this.#isStopped = true
   }
 
-  async close(): Promise<void> {
+  async close(neededMs: number): Promise<void> {
     await this.#syncing
-    this.flush(Infinity)
+    this.flush(neededMs)
     await this.#syncing
     this.stop()
-    this.#open?.file.close()
-    this.#open = undefined
+    this.#file?.close()
+    this.#file = undefined
   }
 }
 
-/** Writes and fsyncs a new CLOCK file for a checkpoint. */
-export function writeClockFile(storage: Storage, directory: string, timeMs: number): void {
+const writeSaved = (storage: Storage, bytes: Uint8Array, saved: SavedTime, serial: number): number =>
+  writeSlot(bytes, { ...saved, serial, boot: saved.isExact ? storage.bootTime?.() : undefined })
+
+/** Writes and fsyncs a new CLOCK file. */
+export function writeClockFile(storage: Storage, path: string, saved: SavedTime): void {
   const bytes = new Uint8Array(clockFileBytes)
-  writeSlot(bytes, viewOf(bytes), 0, timeMs)
-  writeWhole(storage, clockPath(directory), bytes)
+  writeSaved(storage, bytes, saved, 0)
+  writeWhole(storage, path, bytes)
 }

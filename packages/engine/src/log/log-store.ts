@@ -41,6 +41,7 @@ import { ExpiryClock } from '../store-parts/expiry-clock.js'
 import { abortable, checkedSignal, LongOperations } from '../store-parts/long-operations.js'
 import { markedHash, PutMarks } from '../store-parts/put-marks.js'
 import type { StoreFeatures } from '../store-parts/store-features.js'
+import { clockStepMinMs, type StoreTime } from '../tools/store-time.js'
 import { type StartOptions, transientErrorEvents } from './background-work.js'
 import { type ClockFile, writeClockFile } from './clock-file.js'
 import { DiskSpace, releaseReserve, type SpaceConsumer } from './disk-space.js'
@@ -67,6 +68,8 @@ export interface LogStoreOptions extends StartOptions, SizingOptions {
   segmentGrowth?: number
   staggersFlushes?: boolean
   clock: () => number
+  time?: StoreTime | undefined
+  isMember?: boolean
   /** Returns a random integer below 2^32 that cannot be predicted from the stored data. */
   salt: () => number
   onEvent: (event: StoreEvent) => void
@@ -118,11 +121,6 @@ export interface Background {
 const deletionWaitMs = 100
 const deletionWaitsMax = 20
 /**
- * How far the system clock may lag behind the latest time that the store has used for expiry, before the `clock-behind`
- * event is reported.
- */
-const clockBehindMsMax = 1000
-/**
  * After this many timed fsyncs of one huge page, the segment is sealed. Otherwise a few small writes after a burst
  * would each write 2 MiB to the disk.
  */
@@ -171,7 +169,11 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected isClosed = false
   readonly #options: LogStoreOptions
   readonly #lock: StorageLock
-  #isClockBehind = false
+  #reportedBehindMs: number
+  /** The sequence number at which the time was last persisted. */
+  #timedSequence = 0
+  /** The latest time that was persisted because a record had expired. */
+  #expiryKeptMs = 0
   #isSealingEarly = false
   #groupSync: GroupSync | undefined
   #stopSyncTimer: (() => void) | undefined
@@ -189,7 +191,8 @@ export abstract class LogStore<S extends SegmentWriter> {
     clockFile: ClockFile,
   ) {
     this.#clockFile = clockFile
-    this.clock = new ExpiryClock(options.clock, clockFile)
+    this.clock = new ExpiryClock(options, clockFile)
+    this.#reportedBehindMs = this.clock.offsetMs
     this.storage = storage
     this.directory = directory
     this.#options = options
@@ -239,11 +242,12 @@ export abstract class LogStore<S extends SegmentWriter> {
     const { durability, readOnly, syncIntervalMs } = this.#options
     this.#groupSync = new GroupSync(() => this.#syncLog(), durableSequence)
     this.log.guard = this.live.guard
+    this.#timedSequence = this.log.sequence
     this.#warnIfClockBehind()
     if (readOnly) return
     this.#space.reserve(false)
     this.#stopTimer = this.storage.every(1000, () => {
-      this.clock.persistNow()
+      this.#persistTime(1000)
       // Only an expiry that a caller has seen needs an fsync, so an idle store makes none.
       this.#clockFile.flush(durability === 'os' ? 0 : this.clock.expiredMs)
       this.#warnIfClockBehind()
@@ -317,19 +321,22 @@ export abstract class LogStore<S extends SegmentWriter> {
     })
   }
 
-  /**
-   * Reports `clock-behind` once each time the system clock falls behind the latest time that the store has used for
-   * expiry.
-   */
+  #persistTime(passedMs = 0): void {
+    const { isMember, time } = this.#options
+    // A journal advances its times without writes. A member's other stores do not use the time.
+    const isWritten = this.isJournaled || this.log.sequence !== this.#timedSequence
+    this.#timedSequence = this.log.sequence
+    if (this.clock.persistNow(isWritten && (isMember !== true || time !== undefined), passedMs))
+      this.#expiryKeptMs = this.clock.latestMs
+  }
+
+  /** Reports `clock-behind` each time the clock has fallen further behind the store's time. */
   #warnIfClockBehind(): void {
-    const { behindMs, latestMs } = this.clock
-    const wasBehind = this.#isClockBehind
-    this.#isClockBehind = behindMs > clockBehindMsMax
-    if (wasBehind || !this.#isClockBehind) return
-    const message =
-      'the system clock is behind the latest time that this store has seen, so no key expires until the ' +
-      `clock catches up. If that time was wrong, close the store and remove ${clockPath(this.directory)}`
-    this.#options.onEvent({ level: 'warn', name: 'clock-behind', details: { behindMs, timeMs: latestMs, message } })
+    const { behindMs: pauseMs, offsetMs, latestMs: timeMs } = this.clock
+    const [behindMs, reportedMs] = [pauseMs + offsetMs, this.#reportedBehindMs]
+    this.#reportedBehindMs = behindMs
+    if (behindMs <= reportedMs + clockStepMinMs) return
+    this.#options.onEvent({ level: 'warn', name: 'clock-behind', details: { behindMs, timeMs } })
   }
 
   get logged(): NonNullable<Store['logged']> {
@@ -756,10 +763,10 @@ export abstract class LogStore<S extends SegmentWriter> {
     segments.delete(log.active.number)
     for (const { number, salt, end } of sealed) segments.set(number, { number, salt, end })
     const copied = { ...state, sequence: log.sequence, tables: new Map(state.tables), segments, kept: new Map() }
-    this.clock.persistNow()
-    const { persistedMs } = this.clock
+    this.#persistTime()
+    const { saved } = this.clock
     const addClock = () => {
-      if (persistedMs > 0) writeClockFile(this.storage, target, persistedMs)
+      if (saved.timeMs > 0) writeClockFile(this.storage, clockPath(target), saved)
     }
     const unpin = live.pin()
     const releases = sealed.map((segment) => this.retain(segment))
@@ -853,8 +860,8 @@ export abstract class LogStore<S extends SegmentWriter> {
       this.asyncReads.idle(),
     ])
     this.preallocator.close()
-    this.clock.persistNow()
-    await this.#clockFile.close()
+    this.#persistTime()
+    await this.#clockFile.close(Math.max(this.clock.expiredMs, this.#expiryKeptMs))
     await this.#groupSync!.idle()
     try {
       if (log.active.isEmpty && this.readOnlyReason === undefined) await this.#dropActive()

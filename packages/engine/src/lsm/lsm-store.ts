@@ -55,6 +55,7 @@ import { abortable } from '../store-parts/long-operations.js'
 import { withPlainReads } from '../store-parts/plain-reads.js'
 import { prefetchPlainAt } from '../store-parts/prefetch-keys.js'
 import { type PutRun, putRun } from '../store-parts/put-run.js'
+import { settleTime } from '../store-parts/settle-time.js'
 import type { AddFeatures, CommitHook, StoreFeatures } from '../store-parts/store-features.js'
 import { nextTurn } from '../tools/real-timers.js'
 import { LsmCensus } from './census/lsm-census.js'
@@ -402,6 +403,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       })
       const store = new LsmStore(storage, directory, fittedOptions, lock, recovered, opener, tables, runners, clockFile)
       await store.background.start(() => store.#finishOwed())
+      if (!readOnly && options.isMember !== true)
+        await settleTime(store, (reason) => onEvent({ level: 'warn', name: 'time-not-resumed', details: { reason } }))
       store.warmup.start()
       return store
     }

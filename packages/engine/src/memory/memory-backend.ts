@@ -56,7 +56,6 @@ import { markedHash, PutMarks } from '../store-parts/put-marks.js'
 import { scanFromIterator } from '../store-parts/scan-iterator.js'
 import type { AddFeatures, CommitHook, StoreFeatures } from '../store-parts/store-features.js'
 import { applySync } from '../tools/apply-sync.js'
-import { systemClock } from '../tools/real-timers.js'
 import { RetainedChanges } from './retained-changes.js'
 
 interface StoredRecord {
@@ -107,7 +106,7 @@ export class MemoryBackend implements Store {
    */
   #commits: CommitHook | undefined
 
-  constructor(options: Pick<OpenOptions, 'clock' | 'changesBytes'>, addFeatures: AddFeatures) {
+  constructor(options: Pick<OpenOptions, 'clock' | 'time' | 'changesBytes'>, addFeatures: AddFeatures) {
     checkKnownOptions('MemoryStore', options)
     const changes = new RetainedChanges(options.changesBytes ?? 1 << 20, () => this.#feed.drain())
     this.#changes = changes
@@ -119,7 +118,7 @@ export class MemoryBackend implements Store {
       read: (since, upTo, limit) => changes.read(since, upTo, limit),
       watch: () => {},
     })
-    this.clock = new ExpiryClock(options.clock ?? systemClock)
+    this.clock = new ExpiryClock(options)
     this.catalog = addFeatures({
       store: this,
       plain: {

@@ -55,13 +55,13 @@ describe.each(backends)('$name: time', ({ open }) => {
       expect((await open(cut, options, undefined, directory)).getSync(key)).toBeUndefined()
   })
 
-  test('a clock that was far ahead holds the time only up to the last expiry, and only while CLOCK is there', async () => {
-    const { disk, store, options, time } = await expired(true, () => {})
+  test('a clock that was far ahead moves the time only up to the last write or expiry, and only while CLOCK is there', async () => {
+    const { disk, store, options, time } = await expired(true, (_, disk) => disk.passSecond())
     time.now = 1e12
     expect(store.getSync(key)).toBeUndefined()
     await store.close()
     time.now = 100_000
-    expect((await open(disk.processCrashClone(), options)).clock.now()).toBe(110_000)
+    expect((await open(disk.processCrashClone(), options)).clock.now()).toBe(120_000)
     disk.remove('/store/CLOCK')
     expect((await open(disk, options)).clock.now()).toBe(100_000)
   })

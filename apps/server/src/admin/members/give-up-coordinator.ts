@@ -10,7 +10,8 @@ import {
   type Topology,
   withMovesFinished,
 } from '@caskade/cluster/internal'
-import { slotCount, wallMsOf } from '@caskade/engine'
+import { type ClockSteps, slotCount, wallMsOf } from '@caskade/engine'
+import { clockTimeOf } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
 import { nodeNames } from '../node-names.js'
@@ -69,11 +70,11 @@ export class GiveUpCoordinator {
     const planned = await this.#pollSurvivors(lost)
     const refusal = giveUpRefusal(node.topology!, lost)
     if (refusal !== undefined) throw new RequestError('CASKADE_BAD_REQUEST', refusal)
-    if (!acceptsLoss) return reportOf(node.topology!, planned, false)
+    if (!acceptsLoss) return reportOf(node.topology!, planned, false, node.records.clock.steps)
 
     const change = await this.#pollSurvivors(lost, ids)
     const topology = node.topology!
-    const report = reportOf(topology, change, true)
+    const report = reportOf(topology, change, true, node.records.clock.steps)
     // Log the data loss report before the topology change. If the response to that change is lost, the report could not
     // be reconstructed afterwards.
     this.#onGivenUp(report)
@@ -81,7 +82,7 @@ export class GiveUpCoordinator {
     if (result.status !== 'ok') throw unfinishedError('the other nodes did not confirm the new membership in time')
     if (result.epoch <= topology.epoch + 1) return report
     // Another change came first, and may have finished moves to the lost nodes.
-    const corrected = reportOf(withMovesFinished(topology), change, true)
+    const corrected = reportOf(withMovesFinished(topology), change, true, node.records.clock.steps)
     if (!isDeepStrictEqual(corrected, report)) this.#onGivenUp(corrected)
     return corrected
   }
@@ -154,14 +155,16 @@ const noResponseError = (nodes: readonly number[]) =>
 const unfinishedError = (reason: string) =>
   new RequestError('CASKADE_UNCERTAIN', `give-up may not have finished: ${reason}. Run it again`)
 
-function reportOf(topology: Topology, change: GiveUp, done: boolean): GiveUpReport {
+function reportOf(topology: Topology, change: GiveUp, done: boolean, steps: ClockSteps): GiveUpReport {
   const slots = slotCount / topology.partitions
   const affected = blockedPartitions(topology, change).map(({ partition, best }) => ({
     partition,
     firstSlot: partition * slots,
     lastSlot: (partition + 1) * slots - 1,
     ...(best !== undefined && { node: best.member }),
-    ...(best !== undefined && best.time > 0 && !best.damaged && { completeUntil: wallMsOf(best.time) }),
+    ...(best !== undefined &&
+      best.time > 0 &&
+      !best.damaged && { completeUntil: clockTimeOf(steps, wallMsOf(best.time)) }),
   }))
   const buckets = bucketLosses(topology, change.members).map(({ name, ...loss }) => ({ prefix: name, ...loss }))
   const report = {

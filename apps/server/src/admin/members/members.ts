@@ -199,8 +199,9 @@ export class Members {
     if (nodes.length === 0) throw refusal('at least one node must be given')
     if (forMs > maintenanceMaxMs)
       throw refusal('maintenance may last at most 30 days: for a longer absence, drain the node')
-    const until = forMs === 0 ? 0 : Math.floor(this.#localMember.clock()) + forMs
-    await this.#commitChange({ type: 'maintenance', members: nodes, untilMs: until })
+    const { offsetMs } = this.#localMember.node.records.clock
+    const until = forMs === 0 ? 0 : Math.floor(this.#localMember.clock()) + forMs - offsetMs
+    await this.#commitChange({ type: 'maintenance', members: nodes, untilMs: until && until + offsetMs })
     return { summary: [maintenanceMessage(nodes, until)], until }
   }
 

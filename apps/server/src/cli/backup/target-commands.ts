@@ -278,6 +278,8 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
       `the number of replicas (N) of the bucket ${prefix || '(default)'} was lowered to the replication factor ` +
         'of this cluster',
     ])
+  if (result.occurrence !== undefined)
+    warn(err, [`the clock was set back, so this moment occurred twice: the ${result.occurrence} one was restored`])
   if (result.inexactUpTo !== undefined)
     err.write(
       'warning: a clock was wrong, or writes were lost. The restore has all writes up to its moment, and ' +

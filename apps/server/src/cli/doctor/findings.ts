@@ -215,7 +215,7 @@ function* futureTimeFindings({ nodes }: ClusterReport): Generator<Finding> {
   for (const text of futureTimeMessages(nodes))
     yield warning(
       text,
-      `Wait until the clocks have reached that timestamp, or see ${manualPage('runbooks/wrong-clock.md#after-a-clock-was-ahead')}.`,
+      `Restart a single node. In a larger cluster, wait until the clocks have reached that timestamp, or see ${manualPage('runbooks/wrong-clock.md#after-a-clock-was-ahead')}.`,
     )
 }
 

@@ -4,8 +4,10 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { loadStoredBuckets, type StoredBucketRecord } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/engine'
+import { offsetOfCopy, storedTimeOf } from '@caskade/engine/internal'
 import { encryptionFrom } from '../../config/encryption-config.js'
 import { pageLines } from '../../http/data/record-json.js'
+import { allByClock } from '../../keyspace/clock-times.js'
 import { manualPage } from '../../manual-page.js'
 import type { BucketEntry } from '../../routing/multi-master/multi-master.js'
 import { type CommandContext, write } from '../command-context.js'
@@ -66,10 +68,11 @@ export async function exportDirectory(context: CommandContext, path: string, for
   const encryption = await encryptionFrom(config)
   const stored = await memberLayout(directory, encryption)
   const layout = hasLayout(config) ? stored : undefined
+  const offsetMs = offsetOfCopy(storedTimeOf(directory), Date.now())
   const pages = (await loadStoredBuckets()).readStoredBuckets(state, {
     encryption,
     prefix: Buffer.from(config.optionalText('prefix') ?? ''),
-    wallMs: Date.now(),
+    wallMs: Date.now() + offsetMs,
     scratchPrefix: toFile ? `${resolve(path)}.repair-` : join(tmpdir(), 'caskade-repair-'),
     onDamage: (message) => {
       isDamaged = true
@@ -87,7 +90,8 @@ export async function exportDirectory(context: CommandContext, path: string, for
     for (let page = first; page.done !== true; page = await pages.next()) {
       const entries = page.value.slice(0, limit - records).map(entryOf)
       const isFirst = records + header.length === 0
-      if (entries.length > 0) yield counted(formatter.page(linesOf(pageLines(entries, true)), isFirst))
+      if (entries.length > 0)
+        yield counted(formatter.page(linesOf(pageLines(allByClock([{ atMs: 0, offsetMs }], entries), true)), isFirst))
       records += entries.length
       progress.update(records, 0, records)
       if (records >= limit) break

@@ -25,6 +25,7 @@ import {
 import {
   checkNoBucketRecords,
   copyCatalog,
+  copyTime,
   omissionMessages,
   realRuntime,
   recordIs,
@@ -262,6 +263,7 @@ const copyBytesMax = 4 * 1024 * 1024
  * of records.
  */
 async function copyRecords(source: Store, target: Store): Promise<number> {
+  copyTime(source.clock, target)
   let records = 0
   let batch: Parameters<Store['write']>[0][number][] = []
   let bytes = 0

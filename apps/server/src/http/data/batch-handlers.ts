@@ -1,4 +1,5 @@
 import type { Static } from 'typebox'
+import { allByClock, inStoreTime } from '../../keyspace/clock-times.js'
 import { JsonScanner, JsonSyntaxError, utf8Of } from '../../keyspace/json-scanner.js'
 import type { Operation } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
@@ -33,7 +34,7 @@ export async function readBatch(
   })
   const entries = await router.readMany(keys, query, requesterOf(reply), query.atomic ?? true)
   reply.header('content-type', jsonType)
-  return itemsJson('{', keys, entries)
+  return itemsJson('{', keys, allByClock(router.store.clock.steps, entries))
 }
 
 /** Handles `POST /api/v1/kv/batch/write`. */
@@ -44,8 +45,9 @@ export async function writeBatch(
   reply: Reply,
 ): Promise<string | Buffer> {
   const media = mediaOf(reply)
-  const writes = readWrites(bodyOf(body, media, ['application/json', 'application/x-ndjson']), media, valueBytesMax)
+  const given = readWrites(bodyOf(body, media, ['application/json', 'application/x-ndjson']), media, valueBytesMax)
   checkDeadline(reply.request.headers, router)
+  const writes = given.map((write) => inStoreTime(router.store.clock.offsetMs, write))
   const isAtomic = query.atomic ?? true
   const { version } = await (isAtomic
     ? router.transact(writes, query, requesterOf(reply))
@@ -63,10 +65,11 @@ export async function runTransaction(
 ): Promise<string | Buffer> {
   const { operations, token } = readTransaction(bodyOf(body, mediaOf(reply), ['application/json']), valueBytesMax)
   checkDeadline(reply.request.headers, router)
-  const { version, records: entries } = await router.transact(operations, {}, requesterOf(reply), token)
+  const stored = operations.map((operation) => inStoreTime(router.store.clock.offsetMs, operation))
+  const { version, records: entries } = await router.transact(stored, {}, requesterOf(reply), token)
   const read = operations.filter(({ type }) => type === 'get').map(({ key }) => key)
   reply.header('content-type', jsonType)
-  return itemsJson('{"success":true,', read, entries, { version })
+  return itemsJson('{"success":true,', read, allByClock(router.store.clock.steps, entries), { version })
 }
 
 const mediaOf = (reply: Reply): string => reply.request.headers['content-type'] ?? ''

@@ -10,6 +10,7 @@ import {
   type StreamEvent,
 } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
+import { allByClock } from '../../keyspace/clock-times.js'
 import type { RequestError } from '../../keyspace/request-error.js'
 import { escapeLineSeparators } from '../../line-separators.js'
 import { historyChangeChecks } from '../../redis/acl-checks.js'
@@ -221,7 +222,8 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
           response.writeHead(200, { 'content-type': type, 'cache-control': 'no-store', 'x-accel-buffering': 'no' })
           response.flushHeaders()
           if (first !== undefined) await send(port, response, bytesOf(first, isEvents), signal)
-          for await (const batch of batches) await send(port, response, bytesOf(batch, isEvents), signal)
+          for await (const batch of batches)
+            await send(port, response, bytesOf(allByClock(router.store.clock.steps, batch), isEvents), signal)
         } catch (error) {
           if (!response.headersSent && !signal.aborted) throw error
           if (!response.headersSent) reply.hijack().raw.destroy()

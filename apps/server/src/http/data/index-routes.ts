@@ -1,6 +1,7 @@
-import type { IndexQuery, IndexValue, StoreIndexes } from '@caskade/engine'
+import type { IndexQuery, IndexValue, StoreClock, StoreIndexes } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { Static } from 'typebox'
+import { allByClock } from '../../keyspace/clock-times.js'
 import { parseIndexValue } from '../../keyspace/index-values.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { Type } from '../../schema-type.js'
@@ -146,7 +147,7 @@ const unknownIndex = (name: string) =>
   new RequestError('CASKADE_UNKNOWN_INDEX', `there is no index ${name.slice(0, 80)}: GET /api/v1/indexes lists them`)
 
 /** Registers the routes under `/api/v1/indexes`. */
-export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
+export function indexRoutes(indexes: StoreIndexes, clock: StoreClock): FastifyPluginAsyncTypebox {
   async function statusJson(name: string): Promise<string> {
     const status = (await indexes.list()).find((index) => index.name === name)
     if (status === undefined) throw unknownIndex(name)
@@ -255,10 +256,10 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
         reply.header('vary', 'accept')
         if (type === 'application/x-ndjson') {
           if (cursor !== undefined) reply.header('caskade-cursor', cursor)
-          return reply.type(ndjsonType).send(pageLines(entries, true))
+          return reply.type(ndjsonType).send(pageLines(allByClock(clock.steps, entries), true))
         }
         const hint = request.query.explain ? await indexes.explain(nameOf(request), query) : undefined
-        return reply.type(jsonType).send(pageJson(entries, true, { cursor, hint }))
+        return reply.type(jsonType).send(pageJson(allByClock(clock.steps, entries), true, { cursor, hint }))
       },
     )
 

@@ -2,6 +2,7 @@ import { keysWithin, scanRange, slotCount } from '@caskade/engine'
 import { describeValue } from '@caskade/engine/internal'
 import type { FastifyPluginAsyncTypebox, Static } from '@fastify/type-provider-typebox'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { allByClock } from '../../keyspace/clock-times.js'
 import { rangeUnder } from '../../keyspace/keys.js'
 import { decodeOrder, encodeOrder, type ListOrder } from '../../keyspace/list-order-format.js'
 import { RequestError } from '../../keyspace/request-error.js'
@@ -152,8 +153,10 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
           bytesMax: pageBytesMax,
           keysOnly: !values,
         }
-        const { entries, next } = range === undefined ? { entries: [] } : await pageOf(router, range, limit, only)
+        const { entries: stored, next } =
+          range === undefined ? { entries: [] } : await pageOf(router, range, limit, only)
         reply.header('vary', 'accept')
+        const entries = allByClock(router.store.clock.steps, stored)
         if (type === 'application/json') return reply.type(jsonType).send(pageJson(entries, values, { cursor: next }))
         if (next !== undefined) reply.header('caskade-cursor', next)
         return reply.type(ndjsonType).send(pageLines(entries, values))

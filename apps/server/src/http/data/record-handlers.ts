@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { collectionTypeOf, isOfCollection, valueTag } from '@caskade/engine'
+import { byClock, inStoreTime } from '../../keyspace/clock-times.js'
 import { checkConditions, entityTag, headerConditions, isNotModified } from '../../keyspace/condition.js'
 import { JsonScanner } from '../../keyspace/json-scanner.js'
 import { type Operation, withoutValue } from '../../keyspace/operations.js'
@@ -55,7 +56,9 @@ export function getRecord(
   const sink = new ConvertingSink(reply, (entry: BucketEntry | undefined) => {
     addEpoch(router, reply)
     const needsMembers = entry !== undefined && type !== bytesType && isOfCollection(entry.tag)
-    return needsMembers ? respondWithMembers(router, key, type, reply) : respondWith(entry, key, type, reply)
+    return needsMembers
+      ? respondWithMembers(router, key, type, reply)
+      : respondWith(byClock(router.store.clock.steps, entry), key, type, reply)
   })
   router.submitRead(key, quorum, requesterOf(reply), sink, arrival)
 }
@@ -68,7 +71,7 @@ function addEpoch({ route: { epoch } }: Router, reply: Reply): void {
 async function respondWithMembers(router: Router, key: Buffer, type: string, reply: Reply): Promise<ResponseBody> {
   // A sink must not submit a request before it has returned.
   await undefined
-  return respondWith(await router.readMembers(key), key, type, reply)
+  return respondWith(byClock(router.store.clock.steps, await router.readMembers(key)), key, type, reply)
 }
 
 function respondWith(entry: BucketEntry | undefined, key: Buffer, type: string, reply: Reply): ResponseBody {
@@ -119,9 +122,9 @@ export function putRecord(
     addEpoch(router, reply)
     reply.header('content-type', jsonType)
     reply.header('etag', entityTag(written.version))
-    return writtenJson(withVisibleSiblings(reply, key, written))
+    return writtenJson(byClock(router.store.clock.steps, withVisibleSiblings(reply, key, written)))
   })
-  router.submitWrite(write, query, requesterOf(reply), sink, arrival)
+  router.submitWrite(inStoreTime(router.store.clock.offsetMs, write), query, requesterOf(reply), sink, arrival)
 }
 
 export function deleteRecord(
@@ -139,7 +142,9 @@ export function deleteRecord(
   const sink = new ConvertingSink(reply, (written: WriteResult) => {
     addEpoch(router, reply)
     reply.header('content-type', jsonType)
-    return written.context === undefined ? '{"success":true}' : writtenJson(withVisibleSiblings(reply, key, written))
+    return written.context === undefined
+      ? '{"success":true}'
+      : writtenJson(byClock(router.store.clock.steps, withVisibleSiblings(reply, key, written)))
   })
   router.submitWrite(write, query, requesterOf(reply), sink, arrival)
 }

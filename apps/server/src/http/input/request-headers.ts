@@ -154,7 +154,9 @@ export function checkDeadline(headers: IncomingHttpHeaders, router: Router): voi
       `caskade-deadline must be in whole milliseconds since the epoch, got ${JSON.stringify(deadline)}`,
     )
   const { localMember, runtime } = router
-  if ((localMember === undefined ? runtime.wallMs() : requestTimeOf(localMember.node.now)) > Number(deadline))
+  const nowMs =
+    localMember === undefined ? runtime.wallMs() : requestTimeOf(localMember.node.now) - router.store.clock.offsetMs
+  if (nowMs > Number(deadline))
     throw new RequestError('CASKADE_TIMEOUT', 'the request arrived after its caskade-deadline: nothing was written')
 }
 

@@ -11,7 +11,7 @@ import {
   type MultiMasterState,
   positionOfStreamId,
 } from '@caskade/engine'
-import { bytesOfChange, cursorAfter, isCursorOf, isEndOfTime } from '@caskade/engine/internal'
+import { bytesOfChange, cursorAfter, idInStoreTime, isCursorOf, isEndOfTime } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { storedKey, withoutDatabasePrefix } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
@@ -143,8 +143,12 @@ async function xrange(session: Session, args: CommandArguments): Promise<Reply> 
   const selection = selectionOf(session, args, 1)
   const [start, end] = [args.text(2), args.text(3)]
   const { id, latest } = await readHistory(session, selection)
-  const last = end === '+' ? endOfTime(latest) : positionOfStreamId(id, boundOf(end, false))!
-  const after = /^(-|0|0-0)$/.test(start) ? undefined : positionOfStreamId(id, boundOf(start, true))!
+  const positionOf = (text: string, isStart: boolean) => {
+    const steps = isCursorOf(id, text.replace('(', '')) ? [] : session.node.store.clock.steps
+    return positionOfStreamId(id, boundOf(idInStoreTime(steps, text), isStart))!
+  }
+  const last = end === '+' ? endOfTime(latest) : positionOf(end, false)
+  const after = /^(-|0|0-0)$/.test(start) ? undefined : positionOf(start, true)
   // The start id may be a cursor, which is a stream id with check digits that identify this database's change history.
   // Resume from a cursor directly, so that the read can detect one from a diverged copy of the history. For any other
   // id, read from the start of the id's millisecond, and skip the changes before the id.

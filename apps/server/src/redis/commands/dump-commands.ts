@@ -34,7 +34,7 @@ import { anyResult, type CollectionSpec } from './collections/specs.js'
 
 /* DUMP and RESTORE, whose payloads use Redis's RDB value encoding. See docs/reference/rdb-format.md. */
 
-function* streamChunks(stream: Stream): Generator<Buffer, undefined> {
+function* streamChunks(stream: Stream, offsetMs: number): Generator<Buffer, undefined> {
   const { size, lastId, deletedId, added } = stream
   yield encodeLength(Math.ceil(size / streamNodeEntries))
   for (let first = 0n, left = size; left > 0; left -= streamNodeEntries) {
@@ -47,19 +47,19 @@ function* streamChunks(stream: Stream): Generator<Buffer, undefined> {
   for (const group of groups) {
     yield encodeGroup(group.name, group.lastId, group.read, group.pendingCount)
     for (const { id, deliveredMs, deliveries } of group.pendingRange(0n, streamIdMax, group.pendingCount))
-      yield encodePending(id, deliveredMs, deliveries)
+      yield encodePending(id, Math.max(0, deliveredMs - offsetMs), deliveries)
     const consumers = group.consumers()
     yield encodeLength(consumers.length)
     for (const { name, seenMs, pending } of consumers) {
-      yield encodeConsumer(name, seenMs, pending)
+      yield encodeConsumer(name, Math.max(0, seenMs - offsetMs), pending)
       for (const { id } of group.pendingRange(0n, streamIdMax, pending, name)) yield encodeStreamId(id)
     }
   }
 }
 
-function* chunksOf(collection: Collection): Generator<Buffer, undefined> {
+function* chunksOf(collection: Collection, offsetMs: number): Generator<Buffer, undefined> {
   const { type, size, trees } = collection
-  if (type === 'stream') return yield* streamChunks(new Stream(collection))
+  if (type === 'stream') return yield* streamChunks(new Stream(collection), offsetMs)
   yield encodeLength(size)
   if (type === 'list') for (const { value } of trees[0]!.fromRank(0)) yield encodeString(value)
   else if (type === 'set') for (const { key } of new Members(trees[0]!).entries()) yield encodeString(key)
@@ -79,7 +79,7 @@ function dump(call: CollectionCall): void {
   let bytes = 0
   for (const chunk of type === undefined
     ? [encodeString(ownValue(record))]
-    : chunksOf(call.openRecord(args.view(1), type, record))) {
+    : chunksOf(call.openRecord(args.view(1), type, record), call.context.time.offsetMs)) {
     bytes += chunk.length
     out.checkFits(bytes)
     chunks.push(chunk)

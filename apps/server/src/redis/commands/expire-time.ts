@@ -14,7 +14,7 @@ export type ExpireUnit = 'seconds' | 'milliseconds'
 
 /**
  * Parses the expiry in argument `index` of SET, GETEX or a similar command, and returns it in Unix milliseconds. `base`
- * is the current time for a duration, and 0 for an absolute time. As in Redis, the argument must be positive. Returns
+ * is the current time for a duration, and the store's offset for an absolute time. As in Redis, the argument must be positive. Returns
  * NaN after writing an error reply.
  */
 export function positiveExpireTime(

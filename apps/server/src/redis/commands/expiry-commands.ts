@@ -56,7 +56,7 @@ const expire =
     if (conditions === undefined) return
     const { store, clock } = context
     const now = clock()
-    const time = expireTime(args, 2, unit, relative ? now : 0, name, out)
+    const time = expireTime(args, 2, unit, relative ? now : context.time.offsetMs, name, out)
     if (Number.isNaN(time)) return
     const record = lookup(context, args, 1)
     if (record === undefined || !allows(conditions, record.expiresAt, time)) {
@@ -85,7 +85,7 @@ const timeToLive =
     } else if (record.expiresAt === 0) {
       out.integer(-1)
     } else {
-      const time = absolute ? record.expiresAt : Math.max(0, record.expiresAt - context.clock())
+      const time = absolute ? record.expiresAt - context.time.offsetMs : Math.max(0, record.expiresAt - context.clock())
       out.integer(unit === 'seconds' ? Math.floor((time + 500) / 1000) : time)
     }
   }

@@ -134,7 +134,14 @@ function expiryOf(
   name: string,
   out: ReplyWriter,
 ) {
-  return positiveExpireTime(args, option.index, option.unit, option.relative ? context.clock() : 0, name, out)
+  return positiveExpireTime(
+    args,
+    option.index,
+    option.unit,
+    option.relative ? context.clock() : context.time.offsetMs,
+    name,
+    out,
+  )
 }
 
 function set(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {

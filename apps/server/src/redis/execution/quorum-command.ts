@@ -222,14 +222,14 @@ class QuorumCommand implements ExpiryRequest {
     load(this.#bytes, this.#start)
     if (command.recordSpec !== undefined) return command.recordSpec.runOnFetched(node, command, store, args, clock)
     const { errors } = out
-    const { now, valueBytesMax, counters, scripts, collections } = node
-    runOnKeys(node, command, { store, clock, now, valueBytesMax, counters, scripts, collections }, 0, args, out)
+    const { now, time, valueBytesMax, counters, scripts, collections } = node
+    runOnKeys(node, command, { store, clock, now, time, valueBytesMax, counters, scripts, collections }, 0, args, out)
     this.#reply = takeReply()
     return out.errors === errors
   }
 
   succeeded(fetched: FetchedKey): void {
-    this.#command.recordSpec?.replyFrom(fetched, recordOut)
+    this.#command.recordSpec?.replyFrom(fetched, recordOut, this.#node.time.offsetMs)
     this.#answer(this.#reply ?? takeReply(recordOut))
   }
 

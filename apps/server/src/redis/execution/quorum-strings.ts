@@ -100,9 +100,9 @@ export function submitString(
   const start = out.length
   recordSubmitted(session, replies, command, args, atQuorum, command.isWrite)
   if (command.isWrite) {
-    const { now, valueBytesMax, counters, scripts, collections } = node
+    const { now, time, valueBytesMax, counters, scripts, collections } = node
     const store = new FetchedStore(fetched)
-    const context = { store, clock: clock.now, now, valueBytesMax, counters, scripts, collections }
+    const context = { store, clock: clock.now, now, time, valueBytesMax, counters, scripts, collections }
     runOnKeys(node, command, context, 0, args, out, node.lastMonotonicMs)
     if (!fetched.isWritten) {
       if (replies.count > 0) replies.addImmediate()

@@ -229,11 +229,18 @@ function readLocalReplica(
   const { loader } = node.store
   if (loader?.isNeeded === true && loadCommand(loader, command, database, args) !== undefined) return false
   const read = node.router.strong!.readLocalReplica(partition, since, (records) => {
-    const { clock, now, valueBytesMax, counters, scripts, collections } = node
+    const { clock, now, time, valueBytesMax, counters, scripts, collections } = node
     // The cast is safe, because the command only reads.
     const store = records as CommandStore
     const start = out.length
-    runOnKeys(node, command, { store, clock, now, valueBytesMax, counters, scripts, collections }, database, args, out)
+    runOnKeys(
+      node,
+      command,
+      { store, clock, now, time, valueBytesMax, counters, scripts, collections },
+      database,
+      args,
+      out,
+    )
     return out.cut(start)
   })
   if (read !== undefined) asker.answered(replies.add(0, false), 'ok', read.result, read.version)

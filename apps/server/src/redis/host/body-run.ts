@@ -65,13 +65,14 @@ function runInView(
   out: ReplyWriter,
 ): void {
   if (database !== 0) node.databaseUses++
-  const { clock, now, valueBytesMax, counters, scripts, collections, partition, partitionCount } = context
+  const { clock, now, time, valueBytesMax, counters, scripts, collections, partition, partitionCount } = context
   const run = (fullStore: CommandContext['store']) =>
     command.runOnKeys!(
       {
         store: asView(inDatabase(fullStore, database)),
         clock,
         now,
+        time,
         valueBytesMax,
         counters,
         scripts,
@@ -186,7 +187,7 @@ export function addRunTime(node: CommandHost, command: Command, started: number,
   const { latency } = node
   if (latency.threshold !== 0 && microseconds >= latency.threshold * 1000) {
     const event = command.isFast ? 'fast-command' : 'command'
-    latency.add(event, Math.floor(microseconds / 1000), Math.floor(node.clock() / 1000))
+    latency.add(event, Math.floor(microseconds / 1000), Math.floor((node.clock() - node.time.offsetMs) / 1000))
   }
 }
 

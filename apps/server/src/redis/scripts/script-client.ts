@@ -102,13 +102,13 @@ export class ScriptClient {
 
   /** Resets the client for a new script, whose commands all run at the time `now`. */
   begin(request: ScriptRequest, now: number): void {
-    const { valueBytesMax, counters, scripts, collections, partition } = request.context
+    const { time, valueBytesMax, counters, scripts, collections, partition } = request.context
     const store = inScript(inDatabase(request.context.store, 0), this.#record)
     this.#record.writtenBytes = 0
     if (this.#record.jsonKeys.size > 0) this.#record.jsonKeys.clear()
     const clock = this.#clock
     this.#request = request
-    this.#context = { store, clock, now, valueBytesMax, counters, scripts, collections, partition }
+    this.#context = { store, clock, now, time, valueBytesMax, counters, scripts, collections, partition }
     this.#declaredKeys = undefined
     this.needsTransaction = false
     this.#caller.user = request.user

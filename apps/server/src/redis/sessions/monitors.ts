@@ -87,14 +87,14 @@ const escapes = Array.from({ length: 256 }, (_, byte) => `\\${named[byte] ?? `x$
 const escaped = (text: string): string => text.replace(/[^ !#-[\]-~]/g, (letter) => escapes[letter.charCodeAt(0)]!)
 
 interface MonitoredClient {
-  readonly node: Pick<CommandHost, 'clock' | 'limits'>
+  readonly node: Pick<CommandHost, 'clock' | 'time' | 'limits'>
   readonly database: number
   readonly link: { readonly address: string }
 }
 
 /** Formats a command as a MONITOR status reply, such as `+1800000000.123000 [0 127.0.0.1:50000] "get" "a"`. */
 function monitorLine({ node, database, link }: MonitoredClient, { isSecret }: Command, args: CommandArguments): Buffer {
-  let line = `+${(node.clock() / 1000).toFixed(3)}000 [${database} ${link.address}]`
+  let line = `+${((node.clock() - node.time.offsetMs) / 1000).toFixed(3)}000 [${database} ${link.address}]`
   let i = 0
   for (
     let remainingBytes = argumentBytesMax;

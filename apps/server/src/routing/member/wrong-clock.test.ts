@@ -34,7 +34,7 @@ async function write(key: string, ttlMs?: number) {
   return (await response.json()) as { version: number; timestamp: number }
 }
 
-test('a majority that is ahead expires records early, and afterwards nothing expires for an hour', async () => {
+test('a majority that is ahead expires records early, and after its correction new ones expire on time', async () => {
   await start()
   await write('lasting')
   await write('session', 30 * minuteMs)
@@ -47,11 +47,8 @@ test('a majority that is ahead expires records early, and afterwards nothing exp
   offsetsMs.clear()
   expect((await write('key')).version).toBeGreaterThan(during.version)
   expect([await exists('session'), await exists('lasting')]).toEqual([false, true])
-  await write('lock', minuteMs)
-  cluster.advance(50 * minuteMs)
-  expect(await exists('lock')).toBe(true)
-  cluster.advance(12 * minuteMs)
-  expect(await exists('lock')).toBe(false)
+  await write('lock', 100)
+  await expect.poll(() => exists('lock'), { timeout: 30_000 }).toBe(false)
 })
 
 test.for([
@@ -84,13 +81,12 @@ test('a leader whose clock jumps stamps and expires nothing by it, is named, and
   expect(await text('metrics')).toContain(`caskade_cluster_unfit{member="${member}",reason="wrong-clock"} 1`)
 })
 
-test('if the first of two nodes is behind, nothing expires, and new records expire early once its clock is right', async () => {
+test('if the first of two nodes is behind, records expire, and none early once its clock is right', async () => {
   await start(2)
-  const before = await write('lock', minuteMs)
+  const before = await write('lock', 500)
   offsetsMs.set(leader, -hourMs)
-  cluster.advance(30 * minuteMs)
-  expect(await exists('lock')).toBe(true)
+  await expect.poll(() => exists('lock'), { timeout: 30_000 }).toBe(false)
   expect((await write('session', 20 * minuteMs)).version).toBeGreaterThan(before.version)
   offsetsMs.clear()
-  expect([await exists('lock'), await exists('session')]).toEqual([false, false])
+  expect([await exists('lock'), await exists('session')]).toEqual([false, true])
 })

@@ -1,5 +1,6 @@
 import { hybridTimeOf, wallMsOf } from '../../bytes/hybrid-time.js'
 import type { CatalogHistory, TimeSpan } from '../../interface/catalog.js'
+import type { ClockSteps } from '../../tools/clock-steps.js'
 
 /*
  * Tracks the periods in which commit timestamps run ahead of the clock, which can happen because timestamps never
@@ -28,6 +29,19 @@ export function withAheadSpan(history: CatalogHistory, span: TimeSpan): CatalogH
   const ahead = mergeSpans([...(history.ahead ?? []), added].filter(({ to }) => to > history.since))
   if (ahead.length > spansMax) ahead.splice(0, 2, { from: ahead[0]!.from, to: ahead[1]!.to })
   return { ...history, ahead }
+}
+
+/**
+ * Returns the times that the clock has shown again after it was last set back, unless the history has recorded them.
+ * Commits with these timestamps may have been made earlier.
+ */
+export function lastStepBack(history: CatalogHistory, steps: ClockSteps): TimeSpan | undefined {
+  const sizeAt = (i: number): number => steps[i]!.offsetMs - (steps[i - 1]?.offsetMs ?? 0)
+  const index = steps.findLastIndex((_, i) => sizeAt(i) > 0)
+  if (index < 0) return undefined
+  const { atMs } = steps[index]!
+  const span = { from: hybridTimeOf(atMs - sizeAt(index)), to: hybridTimeOf(atMs) }
+  return span.to <= history.since || coversAheadSpan(history, span) ? undefined : span
 }
 
 /** Merges spans that touch or overlap, and returns them in ascending order. */

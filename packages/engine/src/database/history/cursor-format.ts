@@ -1,6 +1,7 @@
 import { hybridTimeOf, wallMsOf } from '../../bytes/hybrid-time.js'
 import { CaskadeError } from '../../errors/errors.js'
 import type { HistoryPosition } from '../../interface/store-history.js'
+import { type ClockSteps, storeTimeOf } from '../../tools/clock-steps.js'
 
 /*
  * A history (change log) cursor has the form of a Redis stream id, and sorts like one. See
@@ -92,7 +93,7 @@ function parseCursor(text: string): { position: HistoryPosition; check: string; 
  *
  * @throws `CASKADE_BAD_CURSOR` if `since` is malformed or is a cursor of another database.
  */
-export function positionOf(id: string, since: string | number): HistoryPosition {
+export function positionOf(id: string, since: string | number, steps: ClockSteps = []): HistoryPosition {
   const parsed = parseCursor(String(since))
   if (parsed === undefined)
     throw new CaskadeError(
@@ -100,10 +101,14 @@ export function positionOf(id: string, since: string | number): HistoryPosition 
       `${JSON.stringify(String(since).slice(0, 60))} is not a cursor: ` +
         'pass a cursor exactly as the change stream returned it, such as 1798761600000-33554432417',
     )
-  if (parsed.isTime) return positionBefore(parsed.position)
+  if (parsed.isTime) return positionBefore(parseCursor(idInStoreTime(steps, String(since)))!.position)
   if (parsed.check !== checkDigitsOf(id)) throw foreignCursorError(String(since))
   return parsed.position
 }
+
+/** Converts the milliseconds of a stream id that is not a cursor from the clock to store time. */
+export const idInStoreTime = (steps: ClockSteps, text: string): string =>
+  steps.length === 0 ? text : text.replace(/(?<=^\(?)\d{1,15}\b/, (ms) => `${storeTimeOf(steps, Number(ms))}`)
 
 export const foreignCursorError = (cursor: string): CaskadeError =>
   new CaskadeError(

@@ -10,6 +10,7 @@ test('a cursor is too far ahead only by the present time, not by the last one th
   const id = 'ab'.repeat(16)
   let latest = since
   const feed = new HistoryFeed({
+    clock: { steps: [] },
     catalog: { id, history: { keepMs: 1e9, bytesMax: 1e9, since } },
     read: async () => ({ changes: [], end: endOfTime(latest), latest, isNewest: true }),
     // Never poll again, so that readers reach their deadlines before the next read of the source.
@@ -29,6 +30,7 @@ test.each([0, -1])('a history read with the limit %d returns one change', async 
   const latest = since + 2
   const changes = [resetAt(since + 1, 0), resetAt(latest, 0)]
   const feed = new HistoryFeed({
+    clock: { steps: [] },
     catalog: { id, history: { keepMs: 1e9, bytesMax: 1e9, since } },
     read: async (after) => ({ changes: after ? changes : [], end: endOfTime(latest), latest, isNewest: true }),
     pause: () => new Promise(() => {}),

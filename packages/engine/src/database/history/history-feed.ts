@@ -1,5 +1,6 @@
 import { CaskadeError } from '../../errors/errors.js'
 import type { Catalog } from '../../interface/catalog.js'
+import type { StoreClock } from '../../interface/store.js'
 import type { HistoryChange, HistoryPage, HistoryPosition, HistoryRequest } from '../../interface/store-history.js'
 import { onAbort } from '../../tools/abort-listeners.js'
 import { dedicatedMemoryBytes } from '../../tools/dedicated-process.js'
@@ -26,6 +27,8 @@ export type SourcePage = Omit<HistoryPage, 'id'>
 /** The origin of a feed's changes: a standalone store, or the leaders of a cluster. */
 export interface HistorySource {
   readonly catalog: Catalog | undefined
+  /** The clock of the store, by whose steps a time that a reader gives is converted. */
+  readonly clock: Pick<StoreClock, 'steps'>
   /**
    * Reads the changes of the history records that follow the position, about `pageBytes` in total. The first record may
    * also hold changes before the position. Without a position, only reports where the history ends.
@@ -127,7 +130,7 @@ export class HistoryFeed {
   async #read(id: string, request: HistoryRequest): Promise<SourcePage> {
     const { since } = request
     if (since === undefined) return this.#newest()
-    const requested = positionOf(id, since)
+    const requested = positionOf(id, since, this.#source.clock.steps)
     if (!isCursor(since)) return this.#readAfter(id, requested, request)
     this.#checkRetained(endOfTime(requested.time))
     const stored = untagged(this.#catalog.history, requested)

@@ -1,5 +1,6 @@
 import type { Catalog, HistorySettings, StoreCatalog } from '../../interface/catalog.js'
 import { newTimelineId } from '../../interface/new-ids.js'
+import type { StoreClock } from '../../interface/store.js'
 import type {
   HistoryPage,
   HistoryPosition,
@@ -109,6 +110,9 @@ export class StoredHistory implements StoreHistory {
         get catalog(): Catalog | undefined {
           hooks.admit(true)
           return env.catalog
+        },
+        get clock(): StoreClock {
+          return store.clock
         },
         read: (after, pageBytes) => this.#read(after, pageBytes),
         pause: () => this.#pause(),

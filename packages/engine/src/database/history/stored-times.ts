@@ -4,7 +4,7 @@ import type { CatalogHistory, TimeSpan } from '../../interface/catalog.js'
 import type { Store } from '../../interface/store.js'
 import type { Witnesses } from '../../io/storage.js'
 import type { CatalogState } from '../../manifest/manifest-state.js'
-import { type ClockJumps, coversAheadSpan, isAheadOfClock } from './clock-lead-policy.js'
+import { type ClockJumps, coversAheadSpan, isAheadOfClock, lastStepBack } from './clock-lead-policy.js'
 import { endOfTime } from './cursor-format.js'
 import { historyHeaderBytes, historyKeyAfter, historyKeys, timeOfHistoryKey } from './history-format.js'
 import { HistoryWitness } from './history-witness.js'
@@ -60,6 +60,8 @@ export function unrecordedAheadSpan(
   const clockMs = store.clock.now() - (store.clock.behindMs ?? 0)
   const [now, to] = [hybridTimeOf(clockMs), Math.max(latest, hybridTimeOf(store.clock.latestMs))]
   jumps.observe(to)
+  const step = lastStepBack(history, store.clock.steps)
+  if (step !== undefined) return { from: aheadSpanStart(store, history, step.from, jumps), to: step.to }
   if (!isAheadOfClock(to, clockMs) || to <= history.since || coversAheadSpan(history, { from: now, to }))
     return undefined
   return { from: aheadSpanStart(store, history, now, jumps), to }

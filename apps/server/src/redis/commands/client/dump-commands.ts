@@ -1,6 +1,6 @@
 import { hasEnclosingBucket, listedFraction, loginsOf, restoreKey } from '@caskade/backup/internal'
 import { keyBytesMax, valueBytesMax, valueTag } from '@caskade/engine'
-import { lazyImport, withoutUsers } from '@caskade/engine/internal'
+import { lazyImport, storedExpiryOf, withoutUsers } from '@caskade/engine/internal'
 import { syncLoaded } from '../../../backup/loading-steps.js'
 import {
   bucketPage,
@@ -95,7 +95,7 @@ export const load = withFailureReply('caskade.load', async ({ node }, args) => {
   const partAt = (at: number) => bytes.subarray(args.start(at) - offset, args.end(at) - offset)
   for (let at = 1; at < args.count; at += 4) {
     const tag = wholeNumber(args, at + 2, 'the tag', valueTag.derived - 1)
-    puts.push(putOf(partAt(at), partAt(at + 1), tag, timeAt(args, at + 3)))
+    puts.push(putOf(partAt(at), partAt(at + 1), tag, storedExpiryOf(node.time.offsetMs, timeAt(args, at + 3))))
   }
   if (puts[0]?.key.equals(progressKey)) await syncLoaded(node)
   const written = loadRecords(node.router, puts)
@@ -120,8 +120,14 @@ export const backup = withFailureReply('caskade.backup', async ({ node, user, li
       )
     const { catalog } = node.router.env
     const isCluster = node.router.route.epoch !== 0
+    const { steps } = node.store.clock
     const logins = loginsOf(catalog, node.users.hasPassword)
-    const text = JSON.stringify({ catalog: catalog && { ...withoutUsers(catalog), logins }, buckets, isCluster })
+    const text = JSON.stringify({
+      catalog: catalog && { ...withoutUsers(catalog), logins },
+      buckets,
+      isCluster,
+      ...(steps.length > 0 && { clockSteps: steps }),
+    })
     return (out) => out.bulkBytes(Buffer.from(text))
   }
   if (is('users', 2)) {

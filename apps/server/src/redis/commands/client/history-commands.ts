@@ -1,4 +1,5 @@
 import { cursorOf, databaseCount, encodeHistoryPage, type HistoryPage, type HistoryRequest } from '@caskade/engine'
+import { allByClock } from '../../../keyspace/clock-times.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import type { Reply } from '../../command.js'
 import type { Session } from '../../sessions/session.js'
@@ -16,7 +17,10 @@ export async function readHistory(session: Session, { waitMs = 0, ...request }: 
     const page = await session.node.router.history.read({ ...request, waitMs: Math.min(remainingMs, checkEveryMs) })
     remainingMs = Math.ceil(deadlineMs - session.node.monotonic())
     const isDone = remainingMs <= 0 || session.closed || session.link.isClosing === true
-    if (page.changes.length > 0 || !page.isNewest || request.since === undefined || isDone) return page
+    // Without a database, a backup reads the records as they are stored.
+    const steps = request.database === undefined ? [] : session.node.store.clock.steps
+    if (page.changes.length > 0 || !page.isNewest || request.since === undefined || isDone)
+      return { ...page, changes: allByClock(steps, page.changes) }
     if (page.end.time <= page.latest) request.since = cursorOf(page.id, page.end)
   }
 }

@@ -68,7 +68,7 @@ async function nextPage({ node, database, deadline }: Session, args: CommandArgu
     for (const entry of entries) {
       out.array(2)
       out.bulkBytes(entry.key)
-      writeRecord(out, entry)
+      writeRecord(out, entry, node.time.offsetMs)
     }
   }
 }

@@ -121,7 +121,7 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
     for (const entry of entries) {
       out.array(2)
       out.bulkBytes(entry.key)
-      writeRecord(out, entry)
+      writeRecord(out, entry, node.time.offsetMs)
     }
   }
 }

@@ -1,4 +1,5 @@
 import { type BorrowedRecord, collectionTypeOf, versionOf, withMembers, withoutHead } from '@caskade/engine'
+import { clockExpiryOf } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { databaseOf, hiddenViewOf } from '../../../keyspace/key-view.js'
 import { applyWrites, failedConditions } from '../../../keyspace/operations.js'
@@ -22,24 +23,28 @@ export function read(context: CommandContext, args: CommandArguments, out: Reply
     prefetchLaterKeys(context.store, args, i, keys + 1)
     const record = lookup(context, args, i)
     const isHead = record !== undefined && collectionTypeOf(record.tag) !== undefined
-    writeBorrowed(out, isHead ? withMembers(hiddenViewOf(context.store), args.view(i), record) : record)
+    writeBorrowed(
+      out,
+      isHead ? withMembers(hiddenViewOf(context.store), args.view(i), record) : record,
+      context.time.offsetMs,
+    )
   }
 }
 
-function writeBorrowed(out: ReplyWriter, record: BorrowedRecord | undefined): void {
+function writeBorrowed(out: ReplyWriter, record: BorrowedRecord | undefined, offsetMs: number): void {
   out.array(record === undefined ? 0 : 4)
   if (record === undefined) return
   out.integer(versionOf(record))
-  out.integer(record.expiresAt)
+  out.integer(record.expiresAt && record.expiresAt - offsetMs)
   out.integer(record.tag)
   out.bulk(record.bytes, record.valueStart, record.valueEnd)
 }
 
-export function writeRecord(out: ReplyWriter, record: BucketEntry): void {
+export function writeRecord(out: ReplyWriter, record: BucketEntry, offsetMs: number): void {
   const { context, siblings } = record
   out.array(siblings ? 6 : context ? 5 : 4)
   out.integer(record.version)
-  out.integer(record.expiresAt)
+  out.integer(record.expiresAt && clockExpiryOf(offsetMs, record.expiresAt))
   out.integer(record.tag)
   out.bulkBytes(withoutHead(record).value)
   if (context !== undefined) out.bulkBytes(context)

@@ -44,11 +44,11 @@ export const readSpec: RecordCommandSpec = {
     notifications.observe(store, (view) => view.borrow(args.bytes, args.start(1), args.end(1)), { command, args })
     return false
   },
-  replyFrom({ key, result }, out) {
+  replyFrom({ key, result }, out, offsetMs) {
     const entry = entryOf(key, result!)
     out.array(1)
     if (entry === undefined) out.array(0)
-    else writeRecord(out, entry)
+    else writeRecord(out, entry, offsetMs)
   },
 }
 

@@ -60,7 +60,7 @@ export async function changes(session: Session): Promise<Reply> {
       out.array(change.type === 'deleteRange' ? 5 : 4)
       out.simple(change.type)
       out.bulkBytes(change.type === 'deleteRange' ? change.range.gte! : change.key)
-      if (change.type === 'put') writeRecord(out, change)
+      if (change.type === 'put') writeRecord(out, change, session.node.time.offsetMs)
       else out.integer(change.version)
       if (change.type === 'deleteRange') out.bulkBytes(change.range.lt ?? new Uint8Array())
       out.array(ids.length)

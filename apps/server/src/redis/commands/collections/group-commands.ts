@@ -148,29 +148,29 @@ function consumers(call: CollectionCall): void {
   }))
 }
 
-function writePending(out: ReplyWriter, entries: readonly PendingEntry[], hasConsumer: boolean): void {
+function writePending({ out, context }: CollectionCall, entries: readonly PendingEntry[], hasConsumer: boolean): void {
   out.array(entries.length)
   for (const { id, consumer, deliveredMs, deliveries } of entries) {
     out.array(hasConsumer ? 4 : 3)
     writeId(out, id)
     if (hasConsumer) out.bulkBytes(consumer)
-    out.integer(deliveredMs)
+    out.integer(Math.max(0, deliveredMs - context.time.offsetMs))
     out.integer(deliveries)
   }
 }
 
-const fullGroupInfo = (out: ReplyWriter, limit: number) => (group: StreamGroup) => ({
+const fullGroupInfo = (call: CollectionCall, limit: number) => (group: StreamGroup) => ({
   name: group.name,
   ...progressOf(group),
   'pel-count': group.pendingCount,
-  pending: () => writePending(out, group.pendingRange(0n, streamIdMax, limit), true),
+  pending: () => writePending(call, group.pendingRange(0n, streamIdMax, limit), true),
   consumers: () =>
-    writeList(out, group.consumers(), ({ name, seenMs, activeMs, pending }) => ({
+    writeList(call.out, group.consumers(), ({ name, seenMs, activeMs, pending }) => ({
       name,
-      'seen-time': seenMs,
-      'active-time': activeMs,
+      'seen-time': seenMs - call.context.time.offsetMs,
+      'active-time': activeMs < 0 ? activeMs : activeMs - call.context.time.offsetMs,
       'pel-count': pending,
-      pending: () => writePending(out, group.pendingRange(0n, streamIdMax, limit, name), false),
+      pending: () => writePending(call, group.pendingRange(0n, streamIdMax, limit, name), false),
     })),
 })
 
@@ -199,7 +199,7 @@ function describe(call: CollectionCall): void {
     ...(isFull
       ? {
           entries: () => writeEntries(out, stream, stream.ranks(0n, streamIdMax, limit)),
-          groups: () => writeList(out, all, fullGroupInfo(out, limit)),
+          groups: () => writeList(out, all, fullGroupInfo(call, limit)),
         }
       : { groups: all.length, 'first-entry': entryAtEnd(false), 'last-entry': entryAtEnd(true) }),
   })

@@ -159,7 +159,7 @@ function xclaim(call: CollectionCall): void {
     else if (args.is(i, 'justid')) claim.justId = true
     else if (args.is(i, 'deleted')) claim.keepsDeleted = true
     else if (has('idle')) claim.deliveredMs = claim.now - number(++i)
-    else if (has('time')) claim.deliveredMs = number(++i)
+    else if (has('time')) claim.deliveredMs = number(++i) + call.context.time.offsetMs
     else if (has('retrycount')) claim.deliveries = number(++i)
     else if (has('lastid')) lastId = idAt(args, ++i)
     else throw new RangeError(`Unrecognized XCLAIM option '${args.printable(i)}'`)

@@ -69,7 +69,7 @@ const newIdView = viewOf(newId)
 function beginNewId({ args, context }: CollectionCall, index: number): number {
   const requested = requestedId(args, index)
   if (requested === undefined) {
-    const ms = Math.floor(context.clock())
+    const ms = Math.floor(context.clock() - context.time.offsetMs)
     newIdView.setUint32(0, ms / 2 ** 32)
     newIdView.setUint32(4, ms)
     newIdView.setFloat64(8, 0)

@@ -100,7 +100,15 @@ class Subject {
     const random = () => this.#random.below(2 ** 30) / 2 ** 30
     const newId = () => Buffer.from(Array.from({ length: 8 }, () => this.#random.below(256)))
     const collections = { ...collectionDeps(random, undefined as never, 0), newId, admit() {}, reportGarbage() {} }
-    const context = { store, clock, now: clock(), valueBytesMax: 1 << 17, counters: this.counters, collections }
+    const context = {
+      store,
+      clock,
+      time: { offsetMs: 0 },
+      now: clock(),
+      valueBytesMax: 1 << 17,
+      counters: this.counters,
+      collections,
+    }
     this.#out.clear()
     try {
       command.runOnKeys!({ ...context, scripts: undefined as never } satisfies CommandContext, args, this.#out)

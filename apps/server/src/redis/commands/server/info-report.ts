@@ -46,7 +46,7 @@ let usedBytesMax = 0
 /** The sections of INFO, in report order. */
 const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes: readonly DatabaseSize[]) => Fields> = {
   server: (node, isClusterClient) => {
-    const uptime = Math.max(0, Math.floor((node.clock() - node.startedAt) / 1000))
+    const uptime = Math.max(0, Math.floor((node.clock() - node.time.offsetMs - node.startedAt) / 1000))
     return {
       redis_version: redisVersion,
       redis_mode: isClusterClient ? 'cluster' : 'standalone',
@@ -57,7 +57,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
       process_id: process.pid,
       run_id: node.runId,
       tcp_port: node.port,
-      server_time_usec: node.clock() * 1000,
+      server_time_usec: (node.clock() - node.time.offsetMs) * 1000,
       uptime_in_seconds: uptime,
       uptime_in_days: Math.floor(uptime / 86_400),
     }
@@ -107,7 +107,8 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
       rdb_last_save_time: wholeSeconds(completedAt),
       rdb_last_bgsave_status: latestFailed ? 'err' : 'ok',
       rdb_last_bgsave_time_sec: wholeSeconds(lastDurationMs),
-      rdb_current_bgsave_time_sec: runningSince === undefined ? -1 : wholeSeconds(node.clock() - runningSince),
+      rdb_current_bgsave_time_sec:
+        runningSince === undefined ? -1 : wholeSeconds(node.clock() - node.time.offsetMs - runningSince),
       rdb_saves: completed,
       aof_enabled: 1,
       aof_last_write_status: writesRefused === undefined ? 'ok' : 'err',

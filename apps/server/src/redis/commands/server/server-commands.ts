@@ -14,7 +14,7 @@ import { infoReport } from './info-report.js'
 import { monitorCommand } from './monitor-command.js'
 
 function time({ node }: Session, _: CommandArguments, out: ReplyWriter): void {
-  const now = node.clock()
+  const now = node.clock() - node.time.offsetMs
   out.array(2)
   out.bulkText(String(Math.floor(now / 1000)))
   out.bulkText(String(Math.floor((now % 1000) * 1000)))

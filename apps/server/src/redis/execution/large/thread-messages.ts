@@ -22,6 +22,7 @@ export interface ThreadData {
 /** A command to run in the worker thread, together with the node settings that it needs there. */
 export interface ThreadJob extends LargeJob {
   readonly limits: RespLimits
+  readonly time: { readonly offsetMs: number }
   readonly valueBytesMax: number
   readonly pageBytes: number
   readonly partitionCount: number

@@ -118,7 +118,7 @@ export class ThreadNode {
   }
 
   #newNode(runningStore: PartitionStore): LeaderHost {
-    const { limits, valueBytesMax, pageBytes, partitionCount, nowMs, eventClasses, sources } = this.#job
+    const { limits, valueBytesMax, pageBytes, partitionCount, nowMs, time, eventClasses, sources } = this.#job
     const calls = this.#calls
     const deferred = { messages: [] as PublishedMessage[], leavesGarbage: false }
     this.deferred = deferred
@@ -135,7 +135,7 @@ export class ThreadNode {
     }
     const scripts = new Scripts(() => node, new StoreClock(() => nowMs))
     for (const source of sources) scripts.cache.add(scriptOf(source), true)
-    const forCommands = { valueBytesMax, counters: new RespCounters(), scripts, collections, partitionCount }
+    const forCommands = { time, valueBytesMax, counters: new RespCounters(), scripts, collections, partitionCount }
     const unrestricted = new User(defaultUser, commands)
     const compactMessage = ({ isSharded, channel, payload }: PublishedMessage): PublishedMessage => ({
       isSharded,

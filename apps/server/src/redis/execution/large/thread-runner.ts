@@ -72,6 +72,7 @@ class ThreadRun implements LargeRun, ThreadListener {
     if (single?.command.script !== undefined) scripts.killLarge = () => this.#stop(killed)
     const settings = {
       limits,
+      time: { offsetMs: node.time.offsetMs },
       valueBytesMax,
       pageBytes: collections.pageBytes,
       partitionCount: localMember!.partitionCount,
