@@ -72,6 +72,21 @@ describe.skipIf(!hasChromium)('the Changes view', () => {
     await rows(page).toEqual(['putafter"c"', 'putmeanwhile"b"', 'putbefore"a"'])
   })
 
+  test('shows the time by the clock after that was set back', async () => {
+    let aheadMs = 6 * 3_600_000
+    const node = await start(strongKind, { clock: () => Date.now() + aheadMs })
+    await node.fill(['early'])
+    aheadMs = 0
+    const { page } = await openChanges(node)
+    const hourNow = () => new Date().getHours()
+    const before = hourNow()
+    await node.fill(['k'])
+    const row = card(page, 'Changes').getByRole('listitem').filter({ hasText: 'putk' })
+    await expect
+      .poll(async () => [before, hourNow()].includes(Number.parseInt((await row.textContent())!, 10)))
+      .toBe(true)
+  })
+
   test('has a row for the changes that the history lacks, and for a cleared range', async () => {
     const node = await start(strongKind)
     const { page } = await openChanges(node)

@@ -7,12 +7,13 @@ import { linkTo } from '../route.js'
 import { isHidden, useKept, useShared } from '../shared-state.js'
 import { type ChangeRow, emptyFeed, followChanges, skippedOf } from './change-feed.js'
 
-function Row({ row: { type, at, key, gte, lt, value, siblingCount } }: { row: ChangeRow }) {
+function Row({ row, storeAheadMs }: { row: ChangeRow; storeAheadMs: number }) {
+  const { type, at, key, gte, lt, value, siblingCount } = row
   if (type === 'reset')
     return <li class="notice warning">An unknown number of changes is missing here: the history does not have them.</li>
   return (
     <li class="row">
-      <span class="hint">{clockText(at!)}</span>
+      <span class="hint">{clockText(at! - storeAheadMs)}</span>
       <span class={type === 'put' ? 'badge' : 'badge warning'}>{type}</span>
       {key !== undefined && (
         <a href={linkTo('keys', key)}>
@@ -41,7 +42,7 @@ function Row({ row: { type, at, key, gte, lt, value, siblingCount } }: { row: Ch
   )
 }
 
-export function ChangeList() {
+export function ChangeList({ storeAheadMs }: { storeAheadMs: number }) {
   const feed = useKept('changes', emptyFeed(useLogin().prefixes[0] ?? ''))
   const isPaused = useKept('changes paused', false)
   const isFollowing = !useShared(isHidden) && !isPaused.value
@@ -84,7 +85,7 @@ export function ChangeList() {
       </p>
       <ol class="divided">
         {rows.map((row) => (
-          <Row key={row.number} row={row} />
+          <Row key={row.number} row={row} storeAheadMs={storeAheadMs} />
         ))}
         {skipped && (
           <li class="hint">

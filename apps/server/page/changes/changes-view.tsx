@@ -63,7 +63,7 @@ export function ChangesView({ live }: { live: LiveState }) {
           )
         }
       >
-        <ChangeList />
+        <ChangeList storeAheadMs={live.storeAheadMs ?? 0} />
       </Card>
     </>
   )

@@ -34,7 +34,7 @@ export class UpdateBuilder {
   }
 
   async next(): Promise<Update> {
-    const { cluster, localMember, config } = this.#sources
+    const { cluster, localMember, config, store } = this.#sources
     const topology = localMember?.node.topology
     const report = await cluster.report()
     const samples = await cluster.samples(report)
@@ -51,6 +51,7 @@ export class UpdateBuilder {
     const transfers = topology ? this.#transfers.next(this.#ring.owners, topology.target, this.#lastSamples, at) : []
     return {
       at,
+      ...(store.clock.offsetMs > 0 && { storeAheadMs: store.clock.offsetMs }),
       self: report.node,
       isDemo: config.killDemoNode !== undefined,
       ...this.#healthTracker.next({ ...report, nodes }, transfers, at),

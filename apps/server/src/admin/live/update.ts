@@ -6,6 +6,8 @@ import type { ClusterReport } from '../cluster-schema.js'
 
 export interface Update {
   at: number
+  /** How far store time, and so the time in a history cursor, is ahead of the clock. Absent if it is not. */
+  storeAheadMs?: number
   /** Number of the node that sends the update. */
   self: number
   isDemo: boolean
