@@ -2,7 +2,14 @@ import assert from 'node:assert/strict'
 import { describe, expect, test } from 'vitest'
 import { rounds } from '../testing/rounds.js'
 import { SeededRandom } from '../testing/seeded-random.js'
-import { type ClockSteps, clockTimeOf, storeTimeOf, storeTimesOf } from './clock-steps.js'
+import {
+  type ClockSteps,
+  clockExpiryOf,
+  clockTimeOf,
+  storedExpiryOf,
+  storeTimeOf,
+  storeTimesOf,
+} from './clock-steps.js'
 import { clockStepsMax, offsetAfter, offsetOfCopy, StoreTime } from './store-time.js'
 
 const beginMs = Date.UTC(2027, 0)
@@ -159,4 +166,21 @@ test('a time by the clock means the occurrence at its present setting, or else t
   expect([75, 80, 105].map((ms) => storeTimesOf(returned, ms))).toEqual([[75, 105], [80], []])
   expect([75, 105].map((ms) => storeTimeOf(returned, ms))).toEqual([75, 105])
   expect([99, 100, 110].map((ms) => clockTimeOf(returned, ms))).toEqual([99, 70, 110])
+})
+
+test('only a change of the offset by more than a second is a step, and adopted steps replace the own', () => {
+  const machine = new Machine()
+  const { time } = machine
+  expect([machine.step(-1000), machine.step(-1001), time.offsetMs]).toEqual([-1000, 1000, 1001])
+  time.resume({ ...time.reached, isExact: false })
+  machine.now()
+  expect(time.steps).toEqual([{ atMs: beginMs, offsetMs: 1001 }])
+  time.isHeld = true
+  time.adopt(steps, beginMs - 1001)
+  expect([machine.now(), time.steps, time.isHeld]).toEqual([beginMs - 1001 + offsetMs, steps, false])
+})
+
+test('an expiry is converted both ways, and stays in its range', () => {
+  expect([0, 5, 30].map((ms) => clockExpiryOf(10, ms))).toEqual([0, 1, 20])
+  expect([0, 20, 2 ** 53 - 2].map((ms) => storedExpiryOf(10, ms))).toEqual([0, 30, 2 ** 53 - 1])
 })
