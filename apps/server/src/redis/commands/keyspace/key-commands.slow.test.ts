@@ -99,7 +99,13 @@ class Subject {
   run({ command, args }: Call, store: CommandStore, clock: () => number): string {
     const random = () => this.#random.below(2 ** 30) / 2 ** 30
     const newId = () => Buffer.from(Array.from({ length: 8 }, () => this.#random.below(256)))
-    const collections = { ...collectionDeps(random, undefined as never, 0), newId, admit() {}, reportGarbage() {} }
+    const collections = {
+      ...collectionDeps(random, undefined as never, 0),
+      newId,
+      admit() {},
+      admitRedo: () => true,
+      reportGarbage() {},
+    }
     const context = {
       store,
       clock,
