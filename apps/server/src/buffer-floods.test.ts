@@ -14,25 +14,27 @@ test('a flood of dead buffers is freed without a turn of the event loop', () => 
   expect(most - before).toBeLessThan(60 << 20)
 })
 
-test('buffers are collected when they have grown by a sixteenth of a memory that is over five eighths full', () => {
+test('buffers are collected when they have grown by a sixteenth of a memory that is over three eighths full', () => {
   onTestFinished(() => watchUnpooledBuffers(undefined))
   const state = { anonymous: 0, buffers: 50, collections: 0 }
-  collectFloods(160, () => state.anonymous, {
+  const collectDropped = collectFloods(160, () => state.anonymous, {
     bytes: () => state.buffers,
     collect: () => void Object.assign(state, { buffers: 40, collections: state.collections + 1 }),
   })
   const steps = [
-    [101, 60, 8, 0],
-    [100, 99, 8, 0],
-    [101, 61, 7, 0],
-    [101, 61, 1, 1],
-    [101, 50, 8, 1],
-    [101, 20, 8, 1],
-    [101, 31, 8, 2],
+    [61, 60, 8, 0],
+    [60, 99, 8, 0],
+    [61, 61, 7, 0],
+    [61, 61, 1, 1],
+    [61, 50, 8, 1],
+    [61, 20, 8, 1],
+    [61, 31, 8, 2],
   ] as const
   for (const [anonymous, buffers, allocatedMiB, collections] of steps) {
     Object.assign(state, { anonymous, buffers })
     expect(unpooledBuffer(allocatedMiB << 20)).toHaveLength(allocatedMiB << 20)
     expect(state.collections, `${anonymous} ${buffers}`).toBe(collections)
   }
+  collectDropped()
+  expect(state.collections).toBe(3)
 })

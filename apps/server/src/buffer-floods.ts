@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm'
 import { watchUnpooledBuffers } from '@caskade/engine/internal'
 
 /** Above `floodedShare` of the memory limit, each growth of a thread's buffers by `growthShare` of it causes a GC. */
-const [floodedShare, growthShare] = [5 / 8, 1 / 16]
+const [floodedShare, growthShare] = [3 / 8, 1 / 16]
 
 /** Access to a thread's buffers. */
 export interface ThreadBuffers {
@@ -27,14 +27,20 @@ const ownBuffers: ThreadBuffers = {
 /**
  * Keeps this thread's dead buffers from exhausting the memory. V8 frees them with an incremental GC, which advances with
  * the allocations on the heap, and large values make hardly any. See docs/internals/design.md#memory-is-given-back.
+ * Returns a function to call when the thread has dropped its buffers, which were alive at the last GC.
  */
-export function collectFloods(limitBytes: number, anonymousBytes: () => number, buffers = ownBuffers): void {
+export function collectFloods(limitBytes: number, anonymousBytes: () => number, buffers = ownBuffers): () => void {
   let lowBytes = buffers.bytes()
-  watchUnpooledBuffers(() => {
+  const check = (): void => {
     const bytes = buffers.bytes()
     lowBytes = Math.min(lowBytes, bytes)
     if (bytes - lowBytes <= growthShare * limitBytes || anonymousBytes() <= floodedShare * limitBytes) return
     buffers.collect()
     lowBytes = buffers.bytes()
-  })
+  }
+  watchUnpooledBuffers(check)
+  return () => {
+    lowBytes = 0
+    check()
+  }
 }

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer'
 import { copyBytes, ownedCopy } from '@caskade/engine'
+import { unpooledBuffer } from '@caskade/engine/internal'
 
 const chunkBytes = 256 << 10
 /**
@@ -133,7 +134,13 @@ class JsonWriter {
   /** Returns a copy of the output. */
   toBuffer(): Buffer {
     if (this.#flushedBytes === 0) return ownedCopy(this.#chunk, 0, this.#at) as Buffer
-    return Buffer.concat([...this.#flushed, this.#chunk.subarray(0, this.#at)], this.length)
+    const output = unpooledBuffer(this.length)
+    let at = 0
+    for (const part of [...this.#flushed, this.#chunk.subarray(0, this.#at)]) {
+      output.set(part, at)
+      at += part.length
+    }
+    return output
   }
 
   clear(): void {

@@ -20,7 +20,7 @@ const extraMsPerRecord = 0.2
 
 const { port, responseFlag, memoryLimitBytes } = workerData as ThreadData
 const anonymousBytes = memoryLimitBytes === undefined ? undefined : watchAnonymousBytes()
-if (anonymousBytes !== undefined) collectFloods(memoryLimitBytes!, anonymousBytes)
+const collectDropped = anonymousBytes && collectFloods(memoryLimitBytes!, anonymousBytes)
 let clock = new WorkClock()
 
 function callNode(message: ThreadMessage): unknown {
@@ -54,4 +54,6 @@ parentPort!.on('message', (job: ThreadJob) => {
   const all = result.kind === 'done' ? [result.reply, ...result.staged.map(({ writes }) => writes)] : []
   const moved = all.filter(({ length }) => length >= movedBytesMin).map(({ buffer }) => buffer as ArrayBuffer)
   parentPort!.postMessage({ ...result, ...node.deferred } satisfies ThreadMessage, moved)
+  // The fetched records are dead now, and an idle thread would keep them while the reply is sent.
+  if (collectDropped !== undefined) setImmediate(collectDropped)
 })
