@@ -55,5 +55,5 @@ parentPort!.on('message', (job: ThreadJob) => {
   const moved = all.filter(({ length }) => length >= movedBytesMin).map(({ buffer }) => buffer as ArrayBuffer)
   parentPort!.postMessage({ ...result, ...node.deferred } satisfies ThreadMessage, moved)
   // The fetched records are dead now, and an idle thread would keep them while the reply is sent.
-  if (collectDropped !== undefined) setImmediate(collectDropped)
+  if (collectDropped !== undefined) realRuntime.soon(collectDropped)
 })
