@@ -17,7 +17,8 @@ async function start() {
   // Use deterministic ids for the periods between restarts. Cursors hold only a short digest of the id, so random ids
   // could collide.
   let names = 0
-  const runtime = { ...realRuntime, uniqueName: () => `${++names}` }
+  // The monotonic clock stands still, so that no real time enters the size of a step of the clock.
+  const runtime = { ...realRuntime, nowMs: () => 0, uniqueName: () => `${++names}` }
   const open = async (disk: PowerCutStorage, options = {}) => {
     const store = await openInline(disk, { clock: () => time.nowMs, runtime, ...options })
     onTestFinished(() => store.close())
