@@ -76,8 +76,8 @@ const shapeOf = ({ perSecond, isHttp = false }: LatencyTrial): LoadShape => ({
 })
 
 /** Lets V8 compile the code for a trial's load. */
-export const rehearse = (subject: Subject, trial: LatencyTrial): Promise<Round> =>
-  pinned(subject, () => checkedRound(subject, shapeOf(trial), forSeconds(trial.seconds / 12)))
+export const rehearse = (subject: Subject, trial: LatencyTrial, share = 1 / 12): Promise<Round> =>
+  pinned(subject, () => checkedRound(subject, shapeOf(trial), forSeconds(share * trial.seconds)))
 
 /** An open loop. It passes if p99 is below `latencyMsMax`. */
 export function measureLatency(subject: Subject, trial: LatencyTrial): Promise<LatencyResult> {
