@@ -1,5 +1,6 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { RespClient } from '@caskade/loadgen/testing'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Node } from './node.js'
@@ -116,4 +117,64 @@ test('a cluster of one whose journal is ahead without a CLOCK file postpones all
   expect(await redis(node, 'HGET', 'hash', 'field')).toBe('$5\r\nvalue\r\n')
   await redis(node, 'SET', 'lock', 1, 'PX', 100)
   await expect.poll(() => integer(node, 'EXISTS', 'lock'), poll).toBe(0)
+})
+
+describe.each([2, 3])('%i nodes whose journals are ahead without CLOCK files', (nodes) => {
+  async function stuckCluster(beforeStop: (node: Node) => Promise<void> = async () => {}) {
+    const clock = { errorMs: hourMs }
+    const config = { requestTimeoutMs: 15_000, clock: () => Date.now() + clock.errorMs }
+    const cluster = await createTestCluster({ nodes, partitions: 4, config })
+    onTestFinished(() => cluster.close())
+    const first = () => cluster.node(1).server
+    const untilOk = (...args: (string | number)[]) => expect.poll(() => redis(first(), ...args), poll).toMatch(/^[+:]/)
+    await bucketClient(cluster.node(1)).create('multi:')
+    const expiresAt = Date.now() + 2 * hourMs
+    await untilOk('HSET', 'hash', ...Array.from({ length: 3000 }, (_, i) => [`field ${i}`, i]).flat())
+    await untilOk('HSET', 'hash', 'field 7', 'changed')
+    await untilOk('PEXPIREAT', 'hash', expiresAt)
+    for (const key of ['strong', 'multi:key']) await untilOk('SET', key, 1, 'PXAT', expiresAt)
+    await untilOk('SET', 'lasting', 1)
+    await beforeStop(first())
+    const directories = cluster.nodes.map(({ server }) => server.config.dataDir)
+    for (const node of cluster.nodes) await cluster.stop(node)
+    for (const directory of directories) rmSync(join(directory, 'CLOCK'))
+    clock.errorMs = 0
+    await Promise.all(cluster.nodes.map((node) => cluster.restart(node)))
+    const isResumed = () =>
+      cluster.nodes.every(({ server }) => server.store.clock.offsetMs > hourMs / 2 && server.refusal === undefined)
+    async function expectNothingEarly(keys: readonly string[]) {
+      for (const { server } of cluster.nodes)
+        for (const key of ['strong', 'multi:key', 'hash', ...keys])
+          await expect.poll(() => integer(server, 'PEXPIRETIME', key), poll).toBeGreaterThanOrEqual(expiresAt)
+      expect(await integer(first(), 'PEXPIRETIME', 'strong')).toBeLessThan(expiresAt + 120_000)
+      expect([await integer(first(), 'HLEN', 'hash'), await integer(first(), 'PTTL', 'lasting')]).toEqual([3000, -1])
+      expect(await redis(first(), 'HGET', 'hash', 'field 7')).toBe('$7\r\nchanged\r\n')
+      await untilOk('SET', 'lock', 1, 'PX', 100)
+      await expect.poll(() => integer(first(), 'EXISTS', 'lock'), poll).toBe(0)
+    }
+    return { cluster, expiresAt, isResumed, expectNothingEarly }
+  }
+
+  test('postpone all expiries and go on, while clients write', async () => {
+    const { cluster, expiresAt, isResumed, expectNothingEarly } = await stuckCluster()
+    const written: string[] = []
+    for (let i = 0; !isResumed(); i++) {
+      const key = `${i % 2 === 0 ? 'multi:' : ''}${i}`
+      const { server } = cluster.node(1 + (i % nodes))
+      if ((await redis(server, 'SET', key, 1, 'PXAT', expiresAt).catch(() => '')) === '+OK\r\n') written.push(key)
+      await setTimeout(10)
+    }
+    await expectNothingEarly(written)
+  })
+
+  if (nodes === 2) return
+  test('take over from a node that had closed the cluster', async () => {
+    const loading = { kind: 'time', id: '0123456789ab', isChecked: false } as const
+    const { cluster, isResumed, expectNothingEarly } = await stuckCluster(async ({ clusterParts }) => {
+      await clusterParts!.partitions.node.history!.sharedCatalog.change((now) => ({ ...now, loading }))
+    })
+    expect(await redis(cluster.node(nodes).server, 'GET', 'lasting')).toMatch(/^-LOADING .*rewriting its expiries/)
+    await expect.poll(isResumed, { timeout: 120_000 }).toBe(true)
+    await expectNothingEarly([])
+  })
 })

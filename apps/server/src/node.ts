@@ -23,7 +23,7 @@ import { Scrub } from './admin/scrub/scrub.js'
 import { Backups } from './backup/backups.js'
 import { listBuckets, loadRestoredBuckets } from './backup/bucket-backup.js'
 import { ClusterCheckpoint } from './backup/cluster-checkpoint.js'
-import { resumeStuckTime } from './backup/stuck-time.js'
+import { StuckTime } from './backup/stuck-time.js'
 import { TargetState } from './backup/target-state.js'
 import { checkClusterSecret, requiresClusterSecret } from './config/cluster-secret.js'
 import { ConfigError } from './config/config-error.js'
@@ -399,7 +399,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     await localMember?.catchUp(catchUpMsMax, () =>
       startProbes.reportWaiting('it is fetching the writes that it has missed'),
     )
-    await resumeStuckTime(router, events.of('store'))
+    if (localMember !== undefined) await new StuckTime(router, localMember, resp.gate, events.of('store')).start()
     const bucketsProblem = await loadRestoredBuckets(router, directory, config, log)
     if (bucketsProblem !== undefined) resp.gate.closeForBuckets(bucketsProblem)
     await flagsApplied

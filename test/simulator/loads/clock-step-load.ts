@@ -38,6 +38,9 @@ export class ClockStepLoad {
   readonly #violations = new Map<string, string>()
   /** When each strong key was written, until the change stream has shown it. */
   readonly #unstreamed = new Map<string, number>()
+  /** How many records each process had purged at the last look, and how many all have since the last step settled. */
+  readonly #purgedBy = new WeakMap<object, number>()
+  #purged = 0
   #cursor: string | undefined
   #steps = 0
   #settledAtMs = 3000
@@ -57,6 +60,7 @@ export class ClockStepLoad {
   }
 
   stop(): void {
+    if (!this.#isStopped) this.#checkPurged()
     this.#isStopped = true
   }
 
@@ -67,6 +71,7 @@ export class ClockStepLoad {
   #step({ errorMs, nodes: chosen, how }: ClockStepPlan): void {
     const [world, random] = [this.#world, this.#random]
     const { nodes } = world
+    this.#checkPurged()
     this.#steps++
     this.#settledAtMs = world.nowMs + settleMs
     this.#errorMs = 2 * chosen.length > nodes.length ? errorMs : 0
@@ -91,6 +96,7 @@ export class ClockStepLoad {
     const node = random.pick(world.nodes)
     const isSettled = world.nowMs >= this.#settledAtMs
     if (isSettled) this.#checkTimes()
+    this.#countPurged(isSettled)
     if (node.process?.server !== undefined) {
       if (isSettled && random.chance(0.2)) this.#write(node)
       else if (this.#keys.length > 0)
@@ -123,6 +129,22 @@ export class ClockStepLoad {
       const aheadMs = Math.max(storedMs, known[0]!.wallMs) - wallMs
       if (aheadMs > toleranceMs) this.#report('time', `node ${index} is ${aheadMs} ms behind`)
     }
+  }
+
+  #countPurged(isSettled: boolean): void {
+    for (const { process } of this.#world.nodes) {
+      const collection = process?.node?.repair.collection
+      if (collection === undefined) continue
+      if (isSettled) this.#purged += collection.collected - (this.#purgedBy.get(collection) ?? 0)
+      this.#purgedBy.set(collection, collection.collected)
+    }
+  }
+
+  /** Between two steps, dozens of multi-master keys expire, so frequent repair must purge some. */
+  #checkPurged(): void {
+    if (this.#steps > 0 && this.#purged === 0 && this.#plan.repair !== undefined)
+      this.#report('purge', `nothing has been purged since step ${this.#steps}`)
+    this.#purged = 0
   }
 
   #write(node: SimulatedNode): void {

@@ -17,6 +17,9 @@ const loadingReasons = {
     'the database is loading the keys of a Redis, and refuses writes: wait until "caskade import --follow" says that ' +
     'the clients can move. If it has stopped, run it again to resume, or keep what it has copied with ' +
     '"caskade import --finish"',
+  time:
+    'the database is rewriting its expiries, because its time stood still after a clock was ahead: it opens again ' +
+    'by itself. See "caskade manual runbooks/wrong-clock.md"',
 } as const
 
 const loginReason =

@@ -117,7 +117,14 @@ export const storeEvents: readonly EventRow[] = [
     level: 'warn',
     text: 'the time of the store stands still, because its expiries could not be rewritten',
     cause: 'reason',
-    advice: 'Remove the cause, and restart the node.',
+    advice: 'Remove the cause. A cluster tries again by itself, and a single node at its next start.',
+    page: 'runbooks/wrong-clock.md',
+  },
+  {
+    event: 'time-resuming',
+    level: 'warn',
+    text: 'the time of the cluster stands still {aheadMs} ahead, so it refuses clients while it rewrites its expiries',
+    advice: 'Wait: it opens again by itself.',
     page: 'runbooks/wrong-clock.md',
   },
   {

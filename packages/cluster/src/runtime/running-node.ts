@@ -331,7 +331,7 @@ export class RunningNode extends NodeRequests {
 
   /** See `SharedOffset.stuckMs`. */
   get stuckMs(): number {
-    return this.core?.health?.offset.stuckMs ?? 0
+    return this.clusterClock.time.isHeld ? (this.core?.health?.offset.stuckMs ?? 0) : 0
   }
 
   /** How far the times that this node has stored or heard of lie in the future, because a clock was once ahead. */

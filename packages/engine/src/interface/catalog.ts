@@ -115,9 +115,12 @@ export interface EvictionSettings {
   readonly policy: EvictionPolicy
 }
 
-/** The mark of an unfinished restore into a server, or import from a running Redis. Nodes refuse clients meanwhile. */
+/**
+ * The mark of an unfinished restore into a server, import from a running Redis, or rewrite of the expiries in a cluster
+ * whose time stood still. Nodes refuse clients meanwhile.
+ */
 export interface CatalogLoading {
-  readonly kind: 'restore' | 'import'
+  readonly kind: 'restore' | 'import' | 'time'
   /** Id of the run that owns the database: 12 hexadecimal digits. A run that resumes another replaces it. */
   readonly id: string
   /** Whether the database was empty after it had been closed, so that all its keys come from the restore or import. */
