@@ -89,9 +89,9 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
 }
 
 function lostMajorityMessage(dead: readonly number[]): string {
-  const [has, them, directories] =
+  const [are, them, directories] =
     dead.length === 1 ? ['is', 'it', 'its data directory'] : ['are', 'them', 'their data directories']
-  return `The latest writes may be only on ${nodeNames(dead)}, and are not lost while ${directories} ${has} intact: start ${them} again.`
+  return `The latest writes may be only on ${nodeNames(dead)}, and are not lost while ${directories} ${are} intact: start ${them} again.`
 }
 
 function copyingText({ copyingTo, pausedCopies = [] }: Omit<ClusterReport, 'summary'>): string {

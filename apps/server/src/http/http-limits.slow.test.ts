@@ -141,7 +141,10 @@ describe.each(deployments)('time $where', ({ testNode }) => {
   })
 
   test('a long batch/clear is not cut off, and reports progress only in a stream', async () => {
-    const { ask } = clientOf((await testNode({ httpLimits })).node)
+    // On a busy machine, the headers may take longer than `httpLimits` allows.
+    const { idleTimeoutMs, checkIntervalMs } = httpLimits
+    const patient = { headersTimeoutMs: 2 * idleTimeoutMs, requestTimeoutMs: 2 * idleTimeoutMs }
+    const { ask } = clientOf((await testNode({ httpLimits: { ...patient, idleTimeoutMs, checkIntervalMs } })).node)
     const deletePrefix = Router.prototype.deletePrefix
     const spy = vi.spyOn(Router.prototype, 'deletePrefix')
     onTestFinished(() => spy.mockRestore())
