@@ -113,12 +113,11 @@ describe.skipIf(process.platform !== 'linux').each([
     'an HTTP read': http('GET', ownPath),
     'a raw HTTP read': http('GET', ownPath, [], 'application/octet-stream'),
     'an HTTP write': http('PUT', ownPath, ['{"value":', value, '}']),
-    // Atomic reads of so many strong keys can still exceed the limit: see KNOWN-ISSUES.md.
-    ...(kind !== 'strong' && {
-      'MGET of all keys': one('MGET', ...keys),
-      'a batch read': http('POST', () => 'kv/batch', [JSON.stringify({ keys: keys.slice(0, 6) })]),
-      'a batch read of all keys': http('POST', () => 'kv/batch', [JSON.stringify({ keys })]),
-    }),
+    'MGET of all keys': one('MGET', ...keys),
+    'MGET of most keys': one('MGET', ...keys.slice(0, 6)),
+    'CASKADE.READ of all keys': one('CASKADE.READ', ...keys, '', ''),
+    'a batch read': http('POST', () => 'kv/batch', [JSON.stringify({ keys: keys.slice(0, 6) })]),
+    'a batch read of all keys': http('POST', () => 'kv/batch', [JSON.stringify({ keys })]),
     'a batch write': http('POST', () => `kv/batch/write?atomic=${kind === 'strong'}`, operations('put')),
     ...(kind === 'strong' && { 'a transaction': http('POST', () => 'transactions', operations('put')) }),
     'a listing': http('GET', () => 'kv?prefix=doc:&values=true'),

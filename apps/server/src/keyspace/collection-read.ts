@@ -30,7 +30,7 @@ export const encodeMembersRead = (key: Uint8Array): Uint8Array =>
  */
 export function runMembersRead(store: RecordView, command: Uint8Array): Uint8Array {
   const key = command.subarray(1)
-  return replyOrFailure(() => encodeEntries([key], [readWithMembers(store, key)]))
+  return replyOrFailure(() => encodeEntries((add) => add(key, readWithMembers(store, key))))
 }
 
 /** Reads a page of a collection's members. Returns `undefined` if the key holds no collection. */

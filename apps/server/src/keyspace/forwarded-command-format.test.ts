@@ -89,7 +89,13 @@ test('commands and replies stay unchanged when later ones are encoded', () => {
     const entry = { key, value, tag: 1, sequence: 0, expiresAt: 0, writtenAt: 0, version: 1 }
     const command = encodeOperations([{ ...entry, type: 'put', ttlMs: 0, conditions: [] }], i % 2 === 0)
     const outcome = encodeOutcome({ failed: [], version: 1, records: [entry] }, fingerprintOf(command))
-    return { value, command, outcome, entries: encodeEntries([key], [entry]), reads: encodeReads([key], length) }
+    return {
+      value,
+      command,
+      outcome,
+      entries: encodeEntries((add) => add(key, entry)),
+      reads: encodeReads([key], length),
+    }
   })
   for (const { value, command, outcome, entries, reads } of encoded) {
     const copies = [decodeOperations(command)[0], decodeOutcome(outcome, command).records[0], decodeEntries(entries)[0]]

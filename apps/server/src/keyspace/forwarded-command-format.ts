@@ -10,7 +10,6 @@ import {
 } from '@caskade/cluster/internal'
 import {
   CaskadeError,
-  copyBytes,
   type Entry,
   type IndexWork,
   type IndexWorkDone,
@@ -251,7 +250,7 @@ export function decodeTransaction(command: Uint8Array): ForwardedTransaction {
 
 /** Encodes the replies to a transaction's commands. Pass `undefined` if a watched key has changed. */
 export function encodeReplies(replies: readonly Uint8Array[] | undefined): Uint8Array {
-  const writer = new ByteWriter()
+  const writer = new ByteWriter((replies ?? []).reduce((sum, { length }) => sum + 4 + length, 2))
   writer.u8(replyKind.done)
   writer.u8(replies === undefined ? 0 : 1)
   for (const reply of replies ?? []) writer.longBytes(reply)
@@ -480,26 +479,22 @@ function throwIfFailed(reply: Uint8Array): void {
 
 const list = new WriteListBuilder()
 
+export type AddEntry = (key: Uint8Array, entry: Entry | undefined) => void
+
+const addEntry: AddEntry = (key, entry) => {
+  if (entry === undefined) return list.delete(key, 0, key.length)
+  const { value, expiresAt, tag, writtenAt, version } = entry
+  list.put(key, 0, key.length, value, 0, value.length, expiresAt, tag, writtenAt === 0 ? 0 : version)
+}
+
 /**
  * Encodes the reply to a `reads` command in the format of a write batch: a put for each record found, and a deletion
- * for each missing one.
+ * for each missing one. `read` passes them one at a time, so that large values are not all held twice.
  */
-export function encodeEntries(keys: readonly Uint8Array[], entries: readonly (Entry | undefined)[]): Uint8Array {
-  list.clear()
-  for (let index = 0; index < entries.length; index++) {
-    const entry = entries[index]
-    const key = keys[index]!
-    if (entry === undefined) list.delete(key, 0, key.length)
-    else {
-      const { value, expiresAt, tag, writtenAt, version } = entry
-      list.put(key, 0, key.length, value, 0, value.length, expiresAt, tag, writtenAt === 0 ? 0 : version)
-    }
-  }
-  const reply = Buffer.allocUnsafe(1 + list.length)
-  reply[0] = replyKind.done
-  copyBytes(list.bytes, 0, list.length, reply, 1)
-  list.clear()
-  return reply
+export function encodeEntries(read: (add: AddEntry) => void): Uint8Array {
+  list.beginMessage(replyKind.done)
+  read(addEntry)
+  return list.takeMessage()
 }
 
 export function decodeEntries(reply: Uint8Array): (Entry | undefined)[] {

@@ -5,6 +5,7 @@ import { kindOf, prefetchAt, withPlainReads } from '@caskade/engine/internal'
 import { type Condition, holds } from './condition.js'
 import { TooManyEffectsError } from './effects.js'
 import {
+  type AddEntry,
   commandKind,
   decodeDeletions,
   decodeOperations,
@@ -84,22 +85,25 @@ const transactionBytesMax = 11 * 1024 * 1024
 export const readRecords: typeof readVerified = (store, keys, bytesMax) =>
   withPlainReads(true, () => readVerified(store, keys, bytesMax))
 
-/** Reads the keys in order, and stops before the record that would take the total value size over `bytesMax`. */
 function readVerified(
   store: RecordView,
   keys: readonly Uint8Array[],
   bytesMax = Number.POSITIVE_INFINITY,
 ): (Entry | undefined)[] {
   const found: (Entry | undefined)[] = []
-  let bytes = 0
-  for (let i = 0; i < keys.length; i++) {
+  readEach(store, keys, bytesMax, (_, entry) => void found.push(entry))
+  return found
+}
+
+/** Reads the keys in order, and stops before the record that would take the total value size over `bytesMax`. */
+function readEach(store: RecordView, keys: readonly Uint8Array[], bytesMax: number, add: AddEntry): void {
+  for (let i = 0, bytes = 0; i < keys.length; i++) {
     prefetchAt(store, keys, i)
     const entry = store.getEntry(keys[i]!)
     bytes += entry?.value.length ?? 0
     if (bytes > bytesMax) break
-    found.push(entry)
+    add(keys[i]!, entry)
   }
-  return found
 }
 
 /** Gives access to a request's operations by index. Each request format has its own implementation. */
@@ -303,7 +307,7 @@ function loadEncoded(loader: RecordLoader, command: Uint8Array): Promise<unknown
 export function runEncoded(store: CommandStore, command: Uint8Array, now: number): Uint8Array {
   if (command[0] === commandKind.reads) {
     const { keys, bytesMax } = decodeReads(command)
-    return encodeEntries(keys, readRecords(store, keys, bytesMax))
+    return encodeEntries((add) => withPlainReads(true, () => readEach(store, keys, bytesMax, add)))
   }
   if (command[0] === commandKind.deletions) {
     store.atomic(() => {

@@ -10,6 +10,7 @@ import { doubleText } from './double-text.js'
 
 /** Initial size of the reply buffer. The buffer shrinks back to this size after a large reply. */
 const bufferBytes = 128 * 1024
+const keptBytesMax = 8 * bufferBytes
 
 /** Longest value that is copied with `copyWide`. Node's native copy is faster for longer values. */
 const wideBytesMax = 256
@@ -80,6 +81,12 @@ export class ReplyWriter {
     if (this.length + count > this.#bytesMax) throw new ReplyTooLargeError(this.#bytesMax)
   }
 
+  /** Like `checkFits`, and makes room for the bytes and their `framingBytes`, so that the buffer grows only once. */
+  expect(count: number, framingBytes: number): void {
+    this.checkFits(count)
+    this.#reserve(Math.min(count + framingBytes, this.#bytesMax - this.length))
+  }
+
   /** Whether an error reply begins at `start`. */
   hasErrorAt(start: number): boolean {
     return start < this.length && this.bytes[start] === 0x2d
@@ -94,7 +101,7 @@ export class ReplyWriter {
   /** Empties the buffer, and replaces it if it has grown large. Call after the bytes have been sent. */
   clear(): void {
     this.length = 0
-    if (this.bytes.length > 8 * bufferBytes) this.release()
+    if (this.bytes.length > keptBytesMax) this.release()
   }
 
   /** Copies all bytes to `target`, whose `DataView` is `view`. May overwrite up to `wideBytes` bytes after the copy. */
@@ -111,6 +118,14 @@ export class ReplyWriter {
     const at = ownedMemory.reserve(size)
     copyWide(this.#view, this.bytes.length, start, start + size, ownedMemory.view, at)
     return ownedMemory.take(at, size)
+  }
+
+  /** Like `cut(0)`, but gives a large buffer away instead of copying it. */
+  take(): Uint8Array {
+    if (this.length <= keptBytesMax) return this.cut(0)
+    const bytes = this.bytes.subarray(0, this.length)
+    this.release()
+    return bytes
   }
 
   /** Appends an encoded reply regardless of the size limit, because its command has already committed. */

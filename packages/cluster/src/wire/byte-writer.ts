@@ -4,6 +4,7 @@ import { unpooledBuffer } from '@caskade/engine/internal'
 /** Maximum size that `copyTo` copies in JavaScript. Node's native copy is faster for larger sizes. */
 const wideBytesMax = 512
 
+const keptBytesMax = 1 << 20
 const allocate = (bytes: number) => new Uint8Array(unpooledBuffer(bytes).buffer)
 
 /**
@@ -144,8 +145,15 @@ export class ByteWriter {
     this.length -= count
   }
 
+  /** Returns the written bytes, and removes them. A buffer that `clear` would replace is given away instead of copied. */
+  take(): Uint8Array {
+    const bytes = this.length > keptBytesMax ? this.buffer.subarray(0, this.length) : this.copy()
+    this.clear()
+    return bytes
+  }
+
   /** Removes everything. A buffer larger than `keepBytesMax` is replaced by a small one. */
-  clear(keepBytesMax = 1 << 20): void {
+  clear(keepBytesMax: number = keptBytesMax): void {
     this.length = 0
     if (this.buffer.length <= keepBytesMax) return
     this.buffer = allocate(1024)

@@ -244,7 +244,7 @@ function mget(context: CommandContext, args: CommandArguments, out: ReplyWriter)
   for (let i = 1; i < args.count; i++) {
     if (out.length > measureAt) {
       measureAt = Number.POSITIVE_INFINITY
-      out.checkFits(stringBytes(context, args, i))
+      out.expect(stringBytes(context, args, i), 16 * (args.count - i))
     }
     prefetchLaterKeys(context.store, args, i, args.count)
     const record = lookup(context, args, i)

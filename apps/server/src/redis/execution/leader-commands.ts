@@ -122,7 +122,7 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<C
       throw error
     }
     run(bytes)
-    return out.cut(0)
+    return out.take()
   }
   const reply = { bytes: out.bytes, start: 0, end: 0 }
   const runInPlace: RunInPlace = (store, { bytes, start }, partition) => {

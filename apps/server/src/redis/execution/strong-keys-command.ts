@@ -147,8 +147,6 @@ export class StrongKeysCommand {
       split,
       Array.from(parts.keys(), (partition) => received.get(partition)!),
     )
-    const reply = merged.cut(0)
-    merged.clear()
-    return { reply, version }
+    return { reply: merged.take(), version }
   }
 }

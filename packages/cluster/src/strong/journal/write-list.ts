@@ -147,6 +147,18 @@ export class WriteListBuilder {
     return entry
   }
 
+  /** Clears the builder, and begins a message that consists of the byte `kind` and the writes. */
+  beginMessage(kind: number): void {
+    this.clear()
+    this.#writer.u8(kind)
+  }
+
+  /** Returns that message, and clears the builder. A large one is not copied. */
+  takeMessage(): Uint8Array {
+    this.count = 0
+    return this.#writer.take()
+  }
+
   /** Returns a copy of the writes, and clears the builder. */
   take(): Uint8Array {
     const writes = this.copy()

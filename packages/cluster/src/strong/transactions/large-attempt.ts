@@ -1,4 +1,5 @@
 import { wallMsOf } from '@caskade/engine'
+import { unpooledBuffer } from '@caskade/engine/internal'
 import { sortedByPartition } from '../commands/by-partition.js'
 import { bodyBytes, type CommandOutcome, type LargeCommand, noBytes } from '../commands/command.js'
 import { everyKey } from '../journal/locks.js'
@@ -44,6 +45,8 @@ export interface LargeCommandDeps {
  */
 const stepTimeoutMs = 10_000
 const stepsAtOnce = 32
+/** The share of `bytesMax` for each fetch in flight, whose response may be a value of 8 MiB. */
+const bytesPerFetch = 16 << 20
 const stagedBatchesAtOnce = 2
 const fetchedKeysMax = 1024
 const pageOfKeys = { after: noBytes, prefix: noBytes, bytesMax: 1 << 20, keysOnly: true }
@@ -224,7 +227,8 @@ export class LargeAttempt implements LongAttempt {
     const lists: Uint8Array[] = []
     if (kind !== 'keys') return { count: yield* this.#fetch(this.#partitionOf(keys[0]!), keys, lists), lists }
     yield* this.#lockMore(keys)
-    yield* forEach(this.#byPartition(keys), stepsAtOnce, (group) => this.#fetchAll(...group, lists))
+    const atOnce = Math.max(1, Math.min(stepsAtOnce, Math.floor(this.#deps.bytesMax / bytesPerFetch)))
+    yield* forEach(this.#byPartition(keys), atOnce, (group) => this.#fetchAll(...group, lists))
     return { count: keys.length, lists }
   }
 
@@ -241,7 +245,9 @@ export class LargeAttempt implements LongAttempt {
     const page = yield* waitFor<ListedPage | undefined>((ended) =>
       list(pageRange, steps.now.monotonicMs + stepTimeoutMs, (listed) => steps.later(() => ended(listed)), steps.now),
     )
-    return page === undefined ? this.#fail('interrupted') : { count: 0, lists: [page.records], last: page.last }
+    return page === undefined
+      ? this.#fail('interrupted')
+      : { count: 0, lists: [new Uint8Array(page.records)], last: page.last }
   }
 
   *#fetchAll(partition: number, keys: readonly Uint8Array[], lists: Uint8Array[]): Coroutine {
@@ -260,7 +266,9 @@ export class LargeAttempt implements LongAttempt {
     const payload = yield* this.#step(partition, { kind: 'fetch', ...this.#lockOf(partition), keys })
     if (payload === undefined) return 0
     const { count, records } = readFetchResult(payload)
-    lists.push(records)
+    const list = unpooledBuffer(records.length)
+    list.set(records)
+    lists.push(list)
     return count
   }
 

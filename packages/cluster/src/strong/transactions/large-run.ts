@@ -46,7 +46,7 @@ export interface RequestedRange {
 
 /**
  * The response to a `RecordRequest`. The first `count` requested keys were read, and `lists` holds their records as
- * write lists.
+ * write lists. Each list has its own buffer, which the receiver may transfer to another thread.
  */
 export interface RecordResponse {
   readonly count: number

@@ -58,10 +58,10 @@ export class LargeThread {
   }
 
   /** Responds to the thread's latest message, and wakes the blocked thread. */
-  respond(response: unknown): void {
+  respond(response: unknown, transferred: ArrayBuffer[] = []): void {
     if (this.#running === undefined) return
     const { port, responseFlag } = this.#running
-    port.postMessage(response)
+    port.postMessage(response, transferred)
     Atomics.store(responseFlag, 0, 1)
     Atomics.notify(responseFlag, 0)
   }

@@ -125,8 +125,8 @@ class ThreadRun implements LargeRun, ThreadListener {
 
   supply({ count, lists, last }: RecordResponse): void {
     this.#isAwaitingRecords = false
-    if (this.#result === undefined)
-      this.#thread.respond({ count, lists: lists.map(compact), last: last && compact(last) })
+    const buffers = lists.map(({ buffer }) => buffer as ArrayBuffer)
+    if (this.#result === undefined) this.#thread.respond({ count, lists, last: last && compact(last) }, buffers)
     else this.#notify(this.#result)
   }
 
