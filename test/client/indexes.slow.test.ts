@@ -136,10 +136,8 @@ describe.each([1, 3])('%i nodes', (nodes) => {
     await expect(redis.call('CASKADE.INDEX', 'CREATE', 'j')).rejects.toThrow(
       /wrong number of arguments for 'caskade.index\|create'/,
     )
-    expect(await codeOf('PUT', 'buckets/r:carts:', { kind: 'multi-master' })).toBe('400 CASKADE_WRONG_BUCKET_KIND')
-    if (nodes === 1) return
-    expect(await codeOf('PUT', 'buckets/cart:', { kind: 'multi-master' })).toBe('200 ')
-    await expect(db.createIndex('j', { paths: ['n'] })).rejects.toMatchObject({ code: 'CASKADE_WRONG_BUCKET_KIND' })
+    expect(await codeOf('PUT', 'buckets/r:carts:', { kind: 'multi-master' })).toBe('200 ')
+    expect(await db.createIndex('j', { paths: ['n'] })).toBe(true)
   })
 })
 

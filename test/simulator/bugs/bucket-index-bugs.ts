@@ -94,8 +94,8 @@ export const bucketIndexBugs = [
   {
     title: 'a dropped index leaves its entries',
     file: 'replica-indexes.js',
-    text: 'bytesOf(indexPrefix(number))',
-    instead: 'bytesOf(indexPrefix(0))',
+    text: '+ indexPrefix(number)',
+    instead: '+ indexPrefix(0)',
     seed: 6,
   },
 ]

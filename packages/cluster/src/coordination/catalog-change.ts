@@ -1,5 +1,5 @@
 import type { Catalog } from '@caskade/engine'
-import { hasLastingStore } from '../port/bucket-prefixes.js'
+import { hasLastingStore, indexesSpanStores } from '../port/bucket-prefixes.js'
 import type { Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
@@ -22,7 +22,8 @@ export function setCatalog(topology: Topology, { revision, value }: SetCatalog):
     )
   // The proposer has checked the index's prefix, but against an earlier topology.
   const known = new Set(topology.catalog?.value.indexes?.map(({ number }) => number))
-  if (value.indexes?.some(({ number, prefix }) => !known.has(number) && !hasLastingStore(topology, prefix)))
+  const added = value.indexes?.filter(({ number }) => !known.has(number)) ?? []
+  if (!indexesSpanStores(topology) && added.some(({ prefix }) => !hasLastingStore(topology, prefix)))
     throw new ChangeRefusal('CASKADE_BAD_REQUEST', 'a bucket with keys of the index has just changed: try again')
   const bytes = Buffer.byteLength(JSON.stringify(value))
   if (bytes > topologyLimits.catalogBytes)

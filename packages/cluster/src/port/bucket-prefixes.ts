@@ -1,3 +1,4 @@
+import { gates, protocolOf } from './protocol.js'
 import type { BucketPrefix, Topology } from './topology.js'
 
 /** Whether a key can have both prefixes. */
@@ -16,7 +17,7 @@ type Placed = Pick<BucketPrefix, 'prefix' | 'multiMaster'>
 
 /**
  * Returns the stores that have the keys with an index's prefix: the names of multi-master buckets, and '' for the strong
- * partitions. An index works only if there is one.
+ * partitions.
  */
 export function storesUnder(buckets: readonly Placed[], prefix: string): string[] {
   const inner = buckets.filter((each) => each.prefix.startsWith(prefix))
@@ -24,12 +25,24 @@ export function storesUnder(buckets: readonly Placed[], prefix: string): string[
   return [...new Set([outer?.multiMaster ?? '', ...inner.map(({ multiMaster }) => multiMaster)])]
 }
 
-/** Like `storesUnder`, for the existing keys. A bucket that is being created has none. */
-export const storesOfIndex = ({ prefixes = [] }: Pick<Topology, 'prefixes'>, prefix: string): string[] =>
-  storesUnder(
-    prefixes.filter(({ state }) => state !== 'creating'),
-    prefix,
-  )
+type Placement = Pick<Topology, 'prefixes' | 'protocol'>
+
+export const indexesSpanStores = (topology: Placement): boolean =>
+  protocolOf(topology) >= gates.spanningIndexes.protocol
+
+/**
+ * Returns the stores that maintain an index: all that have keys with its prefix, or are about to get some. Before the
+ * gate there is only one, so a bucket that is being created does not count.
+ */
+export function storesOfIndex(topology: Placement, prefix: string): string[] {
+  const { prefixes = [] } = topology
+  const without = (state: BucketPrefix['state']): string[] =>
+    storesUnder(
+      prefixes.filter((each) => each.state !== state),
+      prefix,
+    )
+  return [...new Set([...without('creating'), ...(indexesSpanStores(topology) ? without('deleting') : [])])]
+}
 
 /** Whether an index with this prefix has one store, and no unfinished creation or deletion of a bucket can change that. */
 export const hasLastingStore = ({ prefixes = [] }: Pick<Topology, 'prefixes'>, prefix: string): boolean =>

@@ -53,6 +53,8 @@ export const gates = {
     protocol: 12,
     text: 'Indexes find records whichever client wrote them, and compare long values exactly.',
   },
+  /** The keys of an index may be in several stores, and a node may keep its entries for several buckets. */
+  spanningIndexes: { protocol: 12, text: 'An index can cover keys of several buckets, of either kind.' },
   /** The pages of collections may have redo records. */
   redoRecords: { protocol: 12, text: 'A small change to a large hash, set or sorted set writes no whole pages.' },
   /** Members share an offset to their clocks, which health messages carry. */

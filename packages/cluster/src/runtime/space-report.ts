@@ -1,5 +1,6 @@
 import type { Store } from '@caskade/engine'
 import { bytesOf, indexPrefix } from '@caskade/engine/internal'
+import { scopeOf } from '../multi-master/replication/index-entry-format.js'
 import { keyEntryPrefix } from '../multi-master/replication/key-index-format.js'
 import { bucketHolders, type DiskSpace, headroomFor } from '../placement/space-policy.js'
 import { storesOfIndex } from '../port/bucket-prefixes.js'
@@ -43,9 +44,11 @@ export function bucketBytesOf(
     if (sizes.length === 0) continue
     const bytesUnder = (prefix: string): number =>
       state.approximateSize({ prefix: Uint8Array.of(entriesPartition >>> 8, entriesPartition, ...bytesOf(prefix)) })
-    let entryBytes = bytesUnder(keyEntryPrefix(bucket.number))
-    for (const { prefix, number } of topology.catalog?.value.indexes ?? [])
-      if (storesOfIndex(topology, prefix)[0] === bucket.name) entryBytes += bytesUnder(indexPrefix(number))
+    let entryBytes = bytesUnder(keyEntryPrefix(bucket.number)) + bytesUnder(scopeOf(bucket.number))
+    for (const { prefix, number } of topology.catalog?.value.indexes ?? []) {
+      const stores = storesOfIndex(topology, prefix)
+      if (buckets.find(({ name }) => stores.includes(name)) === bucket) entryBytes += bytesUnder(indexPrefix(number))
+    }
     averages[bucket.number] = sizes.reduce((a, b) => a + b) / sizes.length + entryBytes / held.length
   }
   return averages

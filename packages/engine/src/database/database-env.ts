@@ -89,15 +89,21 @@ export interface NodeBuilds {
   readonly hasQuorum: boolean
 }
 
+/** Reads the entries and records of one index, in whichever stores they are. */
+export interface IndexReader {
+  /** Like `DatabaseEnv.list`. */
+  list(range: PageRange): Promise<Page>
+  /** Yields pages of the records in a range. It may end early if it finds none for a while. */
+  sample?(range: PageRange): AsyncIterable<Pick<Page, 'entries'>>
+}
+
 /**
- * An index whose entries are not among the database's keys, because each replica of a multi-master bucket keeps its own.
- * `Indexes` reads it through this interface, and `IndexBuilder` leaves it alone.
+ * The part of an index whose entries are not among the database's keys, because each replica of a multi-master bucket
+ * keeps its own. `IndexBuilder` leaves it alone.
  */
 export interface LeaderlessIndex {
-  /** Like `DatabaseEnv.list`, for a range of the index's entries. A record may no longer match its entry. */
-  list(range: PageRange): Promise<Page>
-  /** Yields pages of up to `limit` records that the index covers. It may end early if it finds none for a while. */
-  sample(limit: number): AsyncIterable<Pick<Page, 'entries'>>
+  /** Whether the index also has a part in the strong partitions. */
+  readonly hasStrongKeys: boolean
   builds(): Promise<NodeBuilds>
   /** Runs the step of a check at `position`, or the first one. `next` is absent after the last. */
   check(position: Uint8Array | undefined): Promise<Omit<IndexCheck, 'cursor'> & { next?: Uint8Array | undefined }>
@@ -158,8 +164,10 @@ export interface DatabaseEnv {
   list(range: PageRange): Promise<Page>
   /** Returns whether the key exists, reflecting all writes acknowledged before the call. */
   has(key: Uint8Array): Promise<boolean>
-  /** Returns the index if its keys are in a multi-master bucket. */
+  /** Returns the index's part in multi-master buckets, if it has one. */
   leaderless?(index: CatalogIndex): LeaderlessIndex | undefined
+  /** Returns the reader that replaces `list` for an index whose keys may be in several stores. */
+  readerOf?(index: CatalogIndex): IndexReader | undefined
   /** Returns whether nodes that know only indexes of version 1 may be in the cluster. */
   hasOldNodes?(): boolean
 

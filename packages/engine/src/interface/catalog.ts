@@ -72,9 +72,9 @@ export interface CatalogIndex {
   readonly version?: 2 | undefined
   /**
    * Progress of the index build, absent once the index is ready. `after` is the last indexed key in base64, and
-   * `scanned` counts the records scanned so far.
+   * `scanned` counts the records scanned so far. With `hasStrongEntries`, only multi-master buckets remain to be indexed.
    */
-  readonly building?: { readonly after: string; readonly scanned: number } | undefined
+  readonly building?: { readonly after: string; readonly scanned: number; readonly hasStrongEntries?: true } | undefined
 }
 
 /** A set of permissions, as Redis ACL rules. Strings are latin1-encoded bytes. */

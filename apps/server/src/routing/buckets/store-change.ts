@@ -1,4 +1,4 @@
-import { parentOf, storesUnder, WriteCursor } from '@caskade/cluster/internal'
+import { indexesSpanStores, parentOf, storesUnder, WriteCursor } from '@caskade/cluster/internal'
 import { firstIn, inTurns } from '@caskade/engine/internal'
 import { BucketTable, bucketLabel, isMultiMaster, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { hasKeys, intersection, isInRange, type KeyRange, rangeUnder } from '../../keyspace/keys.js'
@@ -69,17 +69,18 @@ export class StoreChange {
   /** An index whose keys all change their store follows them, which takes no work, because there are none. */
   #checkIndexes(): void {
     const localMember = this.#localMember
-    const { topology, records } = localMember.node
+    const { topology } = localMember.node
+    if (topology === undefined || indexesSpanStores(topology)) return
     const { prefix, state, isMultiMaster } = this.#intent
-    const others = topology?.prefixes?.filter((each) => each.prefix !== prefix) ?? []
+    const others = topology.prefixes?.filter((each) => each.prefix !== prefix) ?? []
     const buckets = state === 'deleting' ? others : [...others, { prefix, multiMaster: isMultiMaster ? 'new' : '' }]
-    for (const index of (topology ?? records).catalog?.value?.indexes ?? []) {
+    for (const index of topology.catalog?.value.indexes ?? []) {
       if (!this.#ranges.some((range) => hasKeys(intersection(range, rangeUnder(Buffer.from(index.prefix)))))) continue
       if (storesUnder(buckets, index.prefix).length > 1)
         throw new RequestError(
           'CASKADE_WRONG_BUCKET_KIND',
           `${state} the ${bucketLabel({ prefix })} would split the keys of the index ${index.name}, which must be ` +
-            'all strong, or all in one multi-master bucket: drop the index first',
+            'all strong, or all in one multi-master bucket: drop the index first, or run "caskade upgrade finish"',
         )
     }
   }

@@ -4,6 +4,7 @@ import type {
   CatalogEdit,
   DatabaseEnv,
   GarbageStep,
+  IndexReader,
   LeaderlessIndex,
   Page,
   PageRange,
@@ -31,7 +32,7 @@ const syncMs = 30_000
 export interface ClusterEnvDeps extends RangeJobsDeps {
   readonly localMember: LocalMember
   readonly bucketSettings: Pick<BucketSettingsWriter, 'fenceLeaders'>
-  readonly bucketIndexes: Pick<BucketIndexes, 'of'>
+  readonly bucketIndexes: Pick<BucketIndexes, 'of' | 'readerOf'>
 }
 
 /**
@@ -134,6 +135,11 @@ export class ClusterEnv implements DatabaseEnv {
 
   leaderless(index: CatalogIndex, deadline?: Deadline): LeaderlessIndex | undefined {
     return this.#deps.bucketIndexes.of(index, deadline)
+  }
+
+  /** `strong` lists the strong partitions, or the store of a node that is still alone. */
+  readerOf(index: CatalogIndex, strong: IndexReader = this, deadline?: Deadline): IndexReader {
+    return this.#deps.bucketIndexes.readerOf(index, strong, deadline)
   }
 
   hasOldNodes(): boolean {

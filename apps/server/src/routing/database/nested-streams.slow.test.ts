@@ -87,23 +87,3 @@ test('a cluster without strong keys in database 0 streams its default bucket, an
   await expect.poll(() => redis.last('XREAD STREAMS __changes__: 0'), { timeout: 60_000 }).toContain('key three')
   expect(await redis.last('XREAD STREAMS __all_changes__: 0')).not.toContain('key zero')
 })
-
-test('an index covers only one store, whichever of index and bucket comes first', async () => {
-  const { http, run, attempt } = await nestedCluster()
-  for (const flag of ['', ' --prefix l', ' --prefix lock:'])
-    expect((await attempt(`index put refused city${flag}`)).err, flag).toContain('covers several buckets')
-  await run('index put by-city city --prefix lock:user:')
-  for (const key of ['lock:user:1', 'lock:cart:1', 'user:1']) await http.set(key, { city: 'Oslo' })
-  expect((await run('query by-city Oslo')).match(/\S*:1/g)).toEqual(['lock:user:1'])
-  await http.del('lock:user:1')
-  expect((await http.create('lock:user:x')).body.error.message).toContain('drop the index first')
-  expect((await http.create('lock:other:')).status).toBe(200)
-  // The index follows its keys to another multi-master bucket, to the strong partitions, and to the default bucket.
-  for (const change of [() => http.create('lock:u'), () => http.drop('lock:u'), () => http.drop('lock:')]) {
-    expect((await change()).status).toBe(200)
-    await http.set('lock:user:2', { city: 'Oslo' })
-    expect((await run('query by-city Oslo')).match(/\S*:\d/g)).toEqual(['lock:user:2'])
-    expect(await run('index check by-city')).toContain('Records: 1. Entries: 1.')
-    await http.del('lock:user:2')
-  }
-})

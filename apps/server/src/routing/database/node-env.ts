@@ -91,6 +91,7 @@ export class NodeEnv implements DatabaseEnv {
   readonly spread: DatabaseEnv['spread'] = () => this.#current.spread()
   readonly has: DatabaseEnv['has'] = (key) => this.#current.has(key)
   readonly leaderless: NonNullable<DatabaseEnv['leaderless']> = (index) => this.cluster?.leaderless(index)
+  readonly readerOf: NonNullable<DatabaseEnv['readerOf']> = (index) => this.cluster?.readerOf(index, this)
   readonly hasOldNodes = (): boolean => this.cluster?.hasOldNodes() === true
   readonly collect: DatabaseEnv['collect'] = (step) => this.#current.collect(step)
   readonly sync: DatabaseEnv['sync'] = () => this.#current.sync()
@@ -101,6 +102,7 @@ export class NodeEnv implements DatabaseEnv {
   /** Returns the environment for one request in a cluster, whose listings get the timeout of `deadline`. */
   within(deadline: Deadline): DatabaseEnv {
     const env = this
+    const list: DatabaseEnv['list'] = (range) => env.cluster!.list(range, deadline)
     return {
       ...env,
       get catalog(): Catalog | undefined {
@@ -109,7 +111,8 @@ export class NodeEnv implements DatabaseEnv {
       get history(): StoreHistory {
         return env.history
       },
-      list: (range) => env.cluster!.list(range, deadline),
+      list,
+      readerOf: (index) => env.cluster!.readerOf(index, { list }, deadline),
       leaderless: (index) => env.cluster!.leaderless(index, deadline),
     }
   }

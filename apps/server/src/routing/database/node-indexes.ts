@@ -10,8 +10,6 @@ import {
   type StoreIndexes,
 } from '@caskade/engine'
 import { buildProblem } from '@caskade/engine/internal'
-import { bucketChangingError } from '../../keyspace/bucket-table.js'
-import { rangeUnder } from '../../keyspace/keys.js'
 import type { LocalMember } from '../member/local-member.js'
 import type { BucketIndexes } from '../multi-master/indexes/bucket-indexes.js'
 import type { Deadline } from '../request/request-timeouts.js'
@@ -30,7 +28,7 @@ interface NodeIndexesDeps {
 
 /**
  * Gives the Redis and HTTP ports access to secondary indexes, in standalone or cluster mode, and runs the cluster's
- * index builders. It converts errors to `RequestError`, and rejects indexes whose keys are in several stores.
+ * index builders. It converts errors to `RequestError`.
  */
 export class NodeIndexes implements StoreIndexes {
   readonly #deps: NodeIndexesDeps | undefined
@@ -53,10 +51,7 @@ export class NodeIndexes implements StoreIndexes {
   }
 
   async create(name: string, definition: IndexDefinition): Promise<boolean> {
-    const { prefix = '' } = definition
-    for (const { bucket } of this.#deps?.localMember.buckets?.spansIn(rangeUnder(Buffer.from(prefix))) ?? [])
-      if (bucket !== undefined && bucket.state !== 'active') throw bucketChangingError(bucket)
-    this.#deps?.bucketIndexes.checkPrefix(prefix)
+    this.#deps?.bucketIndexes.checkPrefix(definition.prefix ?? '')
     return this.#indexes.create(name, definition).catch(asRequestError)
   }
 

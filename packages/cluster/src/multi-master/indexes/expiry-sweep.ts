@@ -16,7 +16,7 @@ const slowRangesMax = 64
 
 /** A range of one index's entries that remains to be swept. */
 interface Sweep {
-  readonly number: number
+  readonly entryPrefix: string
   readonly isPass: boolean
   range: VisitedRange
   kept: number
@@ -53,8 +53,8 @@ export class ExpirySweep {
   }
 
   /** Asks for an early sweep of a range in which a query has skipped many entries. */
-  request({ number }: LocalIndex, range: VisitedRange): void {
-    if (this.#sweeps.length < slowRangesMax) this.#sweeps.unshift({ number, isPass: false, range, kept: 0 })
+  request({ shape: { entryPrefix } }: LocalIndex, range: VisitedRange): void {
+    if (this.#sweeps.length < slowRangesMax) this.#sweeps.unshift({ entryPrefix, isPass: false, range, kept: 0 })
   }
 
   /**
@@ -67,12 +67,12 @@ export class ExpirySweep {
     this.#throughMs = earliestMs - graceMs
     if (indexes.all.some(({ sweptMs }) => sweptMs > earliestMs)) indexes.rebuild()
     for (const index of indexes.all) {
-      const { number, shape } = index
-      if (!isDue(index, earliestMs) || this.#sweeps.some((each) => each.isPass && each.number === number)) continue
+      const { entryPrefix } = index.shape
+      if (!isDue(index, earliestMs) || this.#sweeps.some((each) => each.isPass && each.entryPrefix === entryPrefix)) continue
       index.firstExpiryMs = Number.POSITIVE_INFINITY
-      const gte = bytesOf(shape.entryPrefix)
+      const gte = bytesOf(entryPrefix)
       const range = { gte, lt: prefixSuccessor(gte)!, reverse: false }
-      this.#sweeps.push({ number, isPass: true, range, kept: 0 })
+      this.#sweeps.push({ entryPrefix, isPass: true, range, kept: 0 })
     }
   }
 
@@ -87,7 +87,7 @@ export class ExpirySweep {
     indexes.settle()
     if (indexes.isLosingWrites || store.isThrottled() || store.prepareScan?.() === false) return undefined
     const sweep = this.#sweeps[0]!
-    const index = indexes.all.find(({ number }) => number === sweep.number)
+    const index = indexes.all.find(({ shape }) => shape.entryPrefix === sweep.entryPrefix)
     if (index === undefined) {
       this.#sweeps.shift()
       return 0

@@ -23,11 +23,11 @@ const stepsPerSave = 64
  * `step` from a throttled task.
  */
 export class IndexBuild {
-  /** By the number of an index, the error of its last step, if that failed. */
-  readonly errors = new Map<number, Error>()
+  /** By the entry prefix of an index, the error of its last step, if that failed. */
+  readonly errors = new Map<string, Error>()
   readonly #deps: MultiMasterDeps
-  /** The numbers of the indexes whose builds have met a corrupt record. Only a scan by partition can pass it. */
-  readonly #damaged = new Set<number>()
+  /** The entry prefixes of the indexes whose builds have met a corrupt record. Only a scan by partition can pass it. */
+  readonly #damaged = new Set<string>()
   #unsavedSteps = 0
 
   constructor(deps: MultiMasterDeps) {
@@ -52,19 +52,19 @@ export class IndexBuild {
     if (indexes.isLosingWrites || store.isThrottled() || store.prepareScan?.() === false) return undefined
     // The builds take turns, so that a large one does not delay the others. A failed one gets a turn after each save.
     const building = indexes.all.filter(({ unbuilt }) => unbuilt.size > 0)
-    const working = building.filter(({ number }) => !this.errors.has(number))
-    const [failed] = [...this.errors.keys()].flatMap((number) => building.filter((each) => each.number === number))
+    const working = building.filter(({ shape }) => !this.errors.has(shape.entryPrefix))
+    const [failed] = [...this.errors.keys()].flatMap((id) => building.filter(({ shape }) => shape.entryPrefix === id))
     const turn = this.#unsavedSteps++
     const index = (turn === 0 ? failed : undefined) ?? working[turn % working.length] ?? failed
     let count = 0
     try {
       if (index !== undefined) {
-        this.errors.delete(index.number)
+        this.errors.delete(index.shape.entryPrefix)
         const keyIndex = this.#keyIndexFor(index)
         count = keyIndex === undefined ? this.#scan(index) : this.#follow(index, keyIndex)
       }
     } catch (error) {
-      this.errors.set(index!.number, error as Error)
+      this.errors.set(index!.shape.entryPrefix, error as Error)
       if (working.every((each) => each === index) || treatmentOf(error) === 'stop') throw error
     }
     // Every new bucket builds its key index, which is not worth an event.
@@ -78,12 +78,12 @@ export class IndexBuild {
   }
 
   /** Returns the key index through which an index of a part of its bucket finds its records. */
-  #keyIndexFor({ number, bucket, shape }: LocalIndex): LocalIndex | undefined {
+  #keyIndexFor({ bucket, shape }: LocalIndex): LocalIndex | undefined {
     const { routes, local } = this.#deps
     const { name } = routes.bucketByNumber(bucket)!
     const prefix = routes.topology.prefixes?.find(({ multiMaster }) => multiMaster === name)?.prefix ?? ''
     const isPart = shape.keys.gte.length > Buffer.byteLength(prefix)
-    return isPart && !this.#damaged.has(number) ? local.indexes.builtKeyIndex(bucket) : undefined
+    return isPart && !this.#damaged.has(shape.entryPrefix) ? local.indexes.builtKeyIndex(bucket) : undefined
   }
 
   /** Indexes the next records under the index's prefix, in key order. */
@@ -109,7 +109,7 @@ export class IndexBuild {
           bytes += record.length + addEntries(entries, index, key, record)
       } catch (error) {
         if (treatmentOf(error) !== 'heal') throw error
-        this.#damaged.add(index.number)
+        this.#damaged.add(shape.entryPrefix)
         return 0
       }
       count++

@@ -7,6 +7,8 @@ interface AboutIndex {
   readonly epoch: number
   /** Number of the index. */
   readonly number: number
+  /** Number of the bucket. It may be absent if the index has only one. */
+  readonly bucket?: number
   /** The sender's time, by which entries expire. A replica's own clock may be ahead. */
   readonly wallMs: number
 }

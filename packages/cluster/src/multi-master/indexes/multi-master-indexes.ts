@@ -46,14 +46,14 @@ export class MultiMasterIndexes {
   /** Returns `undefined` if this node has another topology, has removed entries that the request needs, or cannot read its store. */
   handleRequest(request: EntriesRequest | CheckRequest, now: Now): EntriesResponse | CheckResponse | undefined {
     const deps = this.#deps
-    const index = deps.local.indexes.all.find(({ number }) => number === request.number)
+    const index = deps.local.indexes.all.find(({ number, bucket }) => number === request.number && bucket === (request.bucket ?? bucket))
     if (index === undefined || request.epoch !== deps.routes.epoch || this.isCheckingDisk(now)) return undefined
     try {
       if (request.about === 'index-check') return checkReplica(deps, index, request)
       if (request.limit > 0 && !this.sweep.covers(index, request.wallMs)) return undefined
       const response = nextEntries(deps, index, request, this.sweep)
       if (request.limit > 0) return response
-      const error = this.build.errors.get(index.number)
+      const error = this.build.errors.get(index.shape.entryPrefix)
       const code = index.unbuilt.size > 0 ? storeErrorCode(error) : undefined
       return { ...response, scanned: index.scanned, problem: code && { code, message: error!.message } }
     } catch (error) {

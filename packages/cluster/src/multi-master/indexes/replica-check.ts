@@ -1,8 +1,8 @@
 import { recordKeyOf } from '@caskade/engine'
-import { bufferOf, bytesOf, IndexShape, skipMarker, valuesOf } from '@caskade/engine/internal'
+import { bufferOf, bytesOf, skipMarker, valuesOf } from '@caskade/engine/internal'
 import { entriesPartition, newSkipBudget } from '../../store/replica-store.js'
 import { visibleSiblings } from '../record/read-record.js'
-import { decodeExpiry, entriesOf, type RecordEntries } from '../replication/index-entry-format.js'
+import { decodeExpiry, entriesOf, type RecordEntries, scopeOf } from '../replication/index-entry-format.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { coversKey, type LocalIndex } from '../replication/replica-indexes.js'
 import { bitOf } from '../replication/route.js'
@@ -53,9 +53,7 @@ function findMissing(deps: MultiMasterDeps, index: LocalIndex, request: CheckReq
       const [latest] = entries !== undefined && isCountedHere ? visibleSiblings(record, request.wallMs) : []
       if (latest !== undefined) records++
       const reason =
-        latest !== undefined && shape instanceof IndexShape
-          ? shape.reasonForNoEntry(clientKeyOf(key).length, bufferOf(latest.value, 1), latest.value[0]!)
-          : undefined
+        latest && shape.reasonForNoEntry?.(clientKeyOf(key).length, bufferOf(latest.value, 1), latest.value[0]!)
       if (reason !== undefined) unindexed[reason] = (unindexed[reason] ?? 0) + 1
       if (entries?.size) found.push([Buffer.from(clientKeyOf(key)), entries])
       lookups += entries?.size || 1
@@ -90,8 +88,9 @@ function findExtra(deps: MultiMasterDeps, index: LocalIndex, request: CheckReque
   const extra: string[] = []
   let [entries, bytes] = [0, 0]
   for (const [entry, expiresAt] of found) {
-    const values = valuesOf(entry)
-    const key = storedKey(index.bucket, recordKeyOf(entry))
+    const indexKey = entry.subarray(index.isScoped ? scopeOf(index.bucket).length : 0)
+    const values = valuesOf(indexKey)
+    const key = storedKey(index.bucket, recordKeyOf(indexKey))
     const partition = partitionOf(key, routes.topology.partitions)
     if (expiresAt > request.wallMs && isCounted(deps, index, request, partition)) entries++
     // The marker of a long key may have only a hash of that key.

@@ -103,11 +103,11 @@ class IndexRig extends ReplicaRig {
   }
 
   /** Runs a whole check, and returns its totals and its number of steps. */
-  check(members = [1, 2, 3]) {
+  check(members = [1, 2, 3], bucket = siblingsBucket.number) {
     const all = { records: 0, entries: 0, missing: [] as string[], extra: [] as string[], steps: 0 }
     for (let next: CheckPosition | undefined = { partition: 0 }; next !== undefined; all.steps++) {
       const request = { about: 'index-check', epoch: this.deps.routes.epoch, number: 1, wallMs: 1000, members } as const
-      const step = this.indexes.handleRequest({ ...request, ...next }, this.now) as CheckResponse
+      const step = this.indexes.handleRequest({ ...request, bucket, ...next }, this.now) as CheckResponse
       all.records += step.records
       all.entries += step.entries
       all.missing.push(...step.missing)
@@ -192,7 +192,7 @@ describe('writes', () => {
 })
 
 describe('the set of indexes', () => {
-  test('has none that is strong, or spans two stores', () => {
+  test('before the gate, has none that is strong, or spans two stores', () => {
     const numbersOf = (options: RigOptions) => new IndexRig(options).local.all.map(({ bucket }) => bucket)
     const nested = inBucket(defaultBucket, 'k:')
     expect(numbersOf({})).toEqual([siblingsBucket.number])
@@ -228,6 +228,34 @@ describe('the set of indexes', () => {
         [1, 0],
       ])
     }
+  })
+
+  test('two buckets keep separate entries of one key, through rebuilds, restarts and the end of either', () => {
+    const protocol = gates.spanningIndexes.protocol
+    const rig = new IndexRig().preload(['k:1']).build()
+    const both = [inBucket(siblingsBucket), inBucket(defaultBucket, 'k:')]
+    rig.adopt({ protocol, prefixes: both })
+    rig.build().write('k:1', 'A1 | A1=a@10', defaultBucket)
+    rig.write('k:2', 'A1 | A1=b@10', defaultBucket)
+    const valuesAt = ({ number }: { number: number }) => valuesIn(rig.ask({ bucket: number }))
+    expect([valuesAt(siblingsBucket), valuesAt(defaultBucket)]).toEqual(['a', 'ab'])
+    rig.write('k:1', 'A2 | A2=c@20')
+    expect([valuesAt(siblingsBucket), valuesAt(defaultBucket)]).toEqual(['c', 'ab'])
+    expect(rig.check([1, 2, 3], defaultBucket.number)).toMatchObject({ missing: [], extra: [] })
+
+    const prefixesOf = ({ all }: ReplicaIndexes) =>
+      all.filter(({ number }) => number === 1).map(({ shape, unbuilt }) => [shape.entryPrefix, unbuilt.size])
+    const plain = IndexShape.of(byV).entryPrefix
+    const scoped = `i\0${String.fromCharCode(defaultBucket.number)}${plain}`
+    expect(Object.fromEntries(prefixesOf(rig.restarted()))).toEqual({ [plain]: 0, [scoped]: 0 })
+    const storedUnder = (prefix: string) =>
+      rig.store.peekAll(entriesPartition).filter(({ key }) => Buffer.from(key).toString('latin1').startsWith(prefix)).length
+    rig.adopt({ protocol, prefixes: [inBucket(defaultBucket)] })
+    expect([prefixesOf(rig.local), storedUnder(plain), storedUnder(scoped)]).toEqual([[[scoped, 0]], 0, 2])
+    rig.local.rebuild()
+    expect([valuesIn(rig.build().ask()), prefixesOf(rig.restarted())]).toEqual(['ab', [[scoped, 0]]])
+    rig.adopt({ protocol, prefixes: [] })
+    expect(storedUnder(scoped)).toBe(0)
   })
 
   test('an index that moves to another bucket starts again', () => {
@@ -347,7 +375,7 @@ describe('a build', () => {
       [],
     ])
     rig.store.shortage = undefined
-    expect([rig.build().ask({ limit: 0 })!.problem, rig.indexes.build.errors.get(1), rig.entries]).toEqual([
+    expect([rig.build().ask({ limit: 0 })!.problem, rig.indexes.build.errors.get(IndexShape.of(byV).entryPrefix), rig.entries]).toEqual([
       undefined,
       undefined,
       ['1 a k'],

@@ -1,4 +1,4 @@
-import { bufferOf, type IndexShape, skipMarker } from '@caskade/engine/internal'
+import { bufferOf, bytesOf, type IndexShape, skipMarker } from '@caskade/engine/internal'
 import {
   flagsAt,
   readExpiresAt,
@@ -12,7 +12,24 @@ import { keyHeadBytes } from './stored-key.js'
 // The records in the store's `entriesPartition`: docs/internals/cluster/multi-master-formats.md#index-entry-format.
 
 /** What a replica must know to derive the entries of an index. */
-export type EntryShape = Pick<IndexShape, 'name' | 'entryPrefix' | 'keys' | 'covers' | 'entriesOf' | 'entryKey'>
+export type EntryShape = Pick<IndexShape, 'name' | 'entryPrefix' | 'keys' | 'covers' | 'entriesOf' | 'entryKey'> &
+  Partial<Pick<IndexShape, 'reasonForNoEntry'>>
+
+/** Precedes the keys of a scoped index's entries. See `BuildState.isScoped`. */
+export const scopeOf = (bucket: number): string => `i${String.fromCharCode(bucket >>> 8, bucket & 0xff)}`
+
+export function scopedShape(shape: IndexShape, bucket: number): EntryShape {
+  const scope = bytesOf(scopeOf(bucket))
+  return {
+    name: shape.name,
+    entryPrefix: scopeOf(bucket) + shape.entryPrefix,
+    keys: shape.keys,
+    covers: shape.covers.bind(shape),
+    entriesOf: shape.entriesOf.bind(shape),
+    reasonForNoEntry: shape.reasonForNoEntry.bind(shape),
+    entryKey: (values, key) => Buffer.concat([scope, shape.entryKey(values, key)]),
+  }
+}
 
 /** A record's entries in one index: their encoded values, each with its expiry time, or Infinity. */
 export type RecordEntries = ReadonlyMap<string, number>
@@ -64,6 +81,11 @@ export interface BuildState {
   /** The numbers of the index, and of the bucket whose records it has. */
   readonly number: number
   readonly bucket: number
+  /**
+   * Whether the keys of the entries name the bucket. Only one bucket of an index has plain keys, because two may have
+   * the same record while it moves between them.
+   */
+  readonly isScoped?: true | undefined
   /** The partitions whose records may lack entries, in the order in which they are scanned. */
   readonly unbuilt: Set<number>
   /** The stored key up to which the first of them has been scanned. */
@@ -86,9 +108,10 @@ interface StoredState extends Omit<BuildState, 'unbuilt' | 'after' | 'sweptMs'> 
 
 export function encodeStates(states: readonly BuildState[]): Uint8Array {
   const stored = states.map(
-    ({ number, bucket, unbuilt, after, afterKey, scanned, sweptMs }): StoredState => ({
+    ({ number, bucket, isScoped, unbuilt, after, afterKey, scanned, sweptMs }): StoredState => ({
       number,
       bucket,
+      isScoped,
       unbuilt: [...unbuilt],
       after: after && bufferOf(after).toString('base64'),
       afterKey,

@@ -1,5 +1,5 @@
 import { bufferOf, bytesOf, IndexShape, indexPrefix } from '@caskade/engine/internal'
-import { storesOfIndex } from '../../port/bucket-prefixes.js'
+import { indexesSpanStores, storesOfIndex } from '../../port/bucket-prefixes.js'
 import type { NodeSink } from '../../port/node-sink.js'
 import { gates, protocolOf } from '../../port/protocol.js'
 import type { Topology } from '../../port/topology.js'
@@ -13,12 +13,14 @@ import {
   encodeExpiry,
   encodeStates,
   entriesOf,
+  scopedShape,
+  scopeOf,
   statesKey,
 } from './index-entry-format.js'
 import { isKeyIndex, keyEntryExpiry, keyEntryPrefix, keyIndexNumber, keyIndexShape } from './key-index-format.js'
 import { bucketOfKey, bucketOfKeyAt, clientKeyOf, keyHeadBytes } from './stored-key.js'
 
-/** An index of a multi-master bucket, as one node has it. */
+/** An index's part in one multi-master bucket, as one node has it. */
 export interface LocalIndex extends BuildState {
   readonly shape: EntryShape
   /** No entry expires earlier, except for those that a running pass of `ExpirySweep` has not reached. */
@@ -44,6 +46,11 @@ interface RemovedKey {
 const allKeys = new Uint8Array()
 const verifiedPerStep = 1024
 const unswept = { firstExpiryMs: 0, nextPassMs: 0 }
+
+const nameOf = ({ number, bucket }: Pick<BuildState, 'number' | 'bucket'>): string => `${number} ${bucket}`
+
+const entryPrefixOf = ({ number, bucket, isScoped }: BuildState): string =>
+  isKeyIndex({ number }) ? keyEntryPrefix(bucket) : (isScoped ? scopeOf(bucket) : '') + indexPrefix(number)
 
 export const coversKey = ({ bucket, shape }: LocalIndex, key: Uint8Array): boolean =>
   bucket === bucketOfKey(key) && shape.covers(key, keyHeadBytes, key.length)
@@ -110,23 +117,27 @@ export class ReplicaIndexes {
   adopt(topology: Topology, before: readonly BuildState[] = this.all): void {
     const ordered = protocolOf(topology) >= gates.keyOrder.protocol ? topology.buckets : []
     this.#mayHaveEntries = ordered.length > 0 || topology.catalog?.value.indexCount !== undefined
-    const local = (number: number, bucket: number, shape: EntryShape): LocalIndex => {
-      const known = before.find((each) => each.number === number && each.bucket === bucket)
-      return { ...unswept, ...(known ?? this.#unbuilt(number, bucket)), shape }
-    }
-    const defined = (topology.catalog?.value.indexes ?? []).flatMap((index) => {
-      const [name, other] = storesOfIndex(topology, index.prefix)
-      const bucket = topology.buckets.find((each) => each.name === name)?.number
-      if (bucket === undefined || other !== undefined) return []
-      return local(index.number, bucket, IndexShape.of(index))
+    const known = new Map(before.map((each) => [nameOf(each), each]))
+    const stateOf = (number: number, bucket: number, isScoped?: true): BuildState =>
+      known.get(nameOf({ number, bucket })) ?? this.#unbuilt({ number, bucket, isScoped })
+    const defined = (topology.catalog?.value.indexes ?? []).flatMap((index): LocalIndex[] => {
+      const { number } = index
+      const stores = storesOfIndex(topology, index.prefix)
+      if (stores.length > 1 && !indexesSpanStores(topology)) return []
+      const buckets = topology.buckets.flatMap((each) => (stores.includes(each.name) ? each.number : []))
+      const isTaken = before.some((each) => each.number === number && !each.isScoped && buckets.includes(each.bucket))
+      const shape = IndexShape.of(index)
+      return buckets.map((bucket, i) => {
+        const state = stateOf(number, bucket, isTaken || i > 0 || undefined)
+        return { ...unswept, ...state, shape: state.isScoped ? scopedShape(shape, bucket) : shape }
+      })
     })
-    const keyIndexes = ordered.map((each) => local(keyIndexNumber(each.number), each.number, keyIndexShape(each)))
+    const keyIndexes = ordered.map(
+      (each): LocalIndex => ({ ...unswept, ...stateOf(keyIndexNumber(each.number), each.number), shape: keyIndexShape(each) }),
+    )
     this.#setAll([...defined, ...keyIndexes])
-    for (const { number, bucket } of before)
-      if (!this.all.some((each) => each.number === number && each.bucket === bucket)) {
-        const prefix = isKeyIndex({ number }) ? bytesOf(keyEntryPrefix(bucket)) : bytesOf(indexPrefix(number))
-        this.#discard(this.all.length === 0 ? allKeys : prefix)
-      }
+    for (const each of this.all) known.delete(nameOf(each))
+    for (const each of known.values()) this.#discard(this.all.length === 0 ? allKeys : bytesOf(entryPrefixOf(each)))
     storeErrorOf(() => this.settle())
   }
 
@@ -134,7 +145,7 @@ export class ReplicaIndexes {
   rebuild(): void {
     for (const { shape, unbuilt } of this.all)
       if (unbuilt.size === 0) this.#sink.event('index-rebuilding', { index: shape.name })
-    this.#setAll(this.all.map(({ number, bucket, shape }) => ({ ...this.#unbuilt(number, bucket), ...unswept, shape })))
+    this.#setAll(this.all.map((each) => ({ ...this.#unbuilt(each), ...unswept, shape: each.shape })))
     if (this.#mayHaveEntries) this.#discard(allKeys)
     this.#verifiedUpTo = undefined
     storeErrorOf(() => this.settle())
@@ -171,11 +182,12 @@ export class ReplicaIndexes {
     }
   }
 
-  #unbuilt(number: number, bucket: number): BuildState {
+  #unbuilt({ number, bucket, isScoped }: Pick<BuildState, 'number' | 'bucket' | 'isScoped'>): BuildState {
     this.#isSettled = false
     return {
       number,
       bucket,
+      isScoped,
       unbuilt: new Set(Array(this.#partitions).keys()),
       after: undefined,
       scanned: 0,

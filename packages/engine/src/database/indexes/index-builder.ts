@@ -3,7 +3,7 @@ import type { ErrorCode } from '../../errors/errors.js'
 import type { Catalog, CatalogIndex } from '../../interface/catalog.js'
 import type { IndexStatus } from '../../interface/store-indexes.js'
 import { type Runtime, realRuntime } from '../../tools/runtime.js'
-import { type BuildProgress, type DatabaseEnv, type PageRange, pagesOf } from '../database-env.js'
+import { type BuildProgress, type DatabaseEnv, type LeaderlessIndex, type PageRange, pagesOf } from '../database-env.js'
 import { type TaskHandle, type TaskRound, Tasks } from '../tasks.js'
 import { bufferOf, bytesOf, indexedKeyBytesMax, indexPrefix } from './index-key-format.js'
 import { listedIndexes, nextToUpgrade, numbersPerCount, withProgress, withSuccessor } from './index-policy.js'
@@ -101,10 +101,14 @@ export class IndexBuilder {
   }
 
   #unbuiltOf(indexes: readonly CatalogIndex[]): CatalogIndex | undefined {
-    const source = this.#source
     return indexes.find(
-      (each) => each.building !== undefined && ('pause' in source || source.leaderless?.(each) === undefined),
+      (each) => each.building && !each.building.hasStrongEntries && this.#leaderless(each)?.hasStrongKeys !== false,
     )
+  }
+
+  #leaderless(index: CatalogIndex): LeaderlessIndex | undefined {
+    const source = this.#source
+    return 'pause' in source ? undefined : source.leaderless?.(index)
   }
 
   /**
@@ -126,7 +130,10 @@ export class IndexBuilder {
         (runtime.nowMs() - savedAtMs < this.#saveProgressEveryMs || last.length > indexedKeyBytesMax)
       )
         continue
-      const progress = last && { after: bufferOf(last).toString('base64'), scanned }
+      // If the index has multi-master keys too, their replicas decide when it is ready.
+      const progress = last
+        ? { after: bufferOf(last).toString('base64'), scanned }
+        : this.#leaderless(index) && ({ after: '', scanned, hasStrongEntries: true } as const)
       await source.sync()
       await source.change((catalog) => withProgress(catalog, number, progress))
       savedAtMs = runtime.nowMs()

@@ -11,7 +11,7 @@ import type {
   StoreIndexes,
 } from '../../interface/store-indexes.js'
 import { realRuntime } from '../../tools/runtime.js'
-import type { DatabaseEnv } from '../database-env.js'
+import type { DatabaseEnv, IndexReader } from '../database-env.js'
 import { bytesOf, skipMarker } from './index-key-format.js'
 import {
   checkIndexDefinition,
@@ -26,7 +26,7 @@ import {
 import { checkIndexQuery, IndexRange } from './index-query.js'
 import { IndexShape } from './index-shape.js'
 import type { IndexSource } from './index-source.js'
-import { decodeCursor, encodeCursor } from './query-cursor-format.js'
+import { decodeCursor, encodeCursor, positionIn } from './query-cursor-format.js'
 import { explainQuery } from './query-hint.js'
 import { QueryRun } from './query-run.js'
 import { type Lister, type Markers, readMarkers, skippedMax } from './skipped-records.js'
@@ -99,19 +99,23 @@ export class Indexes implements StoreIndexes {
     return (await Promise.all(statuses)).flat()
   }
 
+  #readerOf(index: CatalogIndex): IndexReader {
+    return this.#source.readerOf?.(index) ?? this.#source
+  }
+
   async #statusOf(index: CatalogIndex): Promise<IndexStatus> {
     const { name, prefix, paths, building, version } = index
     const leaderless = this.#source.leaderless?.(index)
-    const source = leaderless ?? this.#source
+    const source = this.#readerOf(index)
     const builds = await leaderless?.builds()
-    const problem = builds === undefined ? this.#problem() : builds.problem
+    const problem = builds?.problem ?? (leaderless?.hasStrongKeys === false ? undefined : this.#problem())
     const status: IndexStatus = {
       name,
       prefix,
       paths: [...paths],
       isReady: !building,
       ...(version === undefined && { isOutdated: true }),
-      ...(building && { scanned: (builds ?? building).scanned, ...(problem && { problem }) }),
+      ...(building && { scanned: building.scanned + (builds?.scanned ?? 0), ...(problem && { problem }) }),
       ...(builds !== undefined && builds.nodes.length > 0 && { buildingNodes: builds.nodes }),
       skipped: { longArrays: 0, twoArrays: 0, longKeys: 0 },
     }
@@ -195,7 +199,7 @@ export class Indexes implements StoreIndexes {
     checkIndexQuery(query)
     if (!this.#isReady(name)) await this.#admit()
     return this.#throughUpgrade(this.#requireReady(name), async (index) => {
-      const source = this.#source.leaderless?.(index) ?? this.#source
+      const source = this.#readerOf(index)
       const markers = () => this.#requireMarkers(source, index)
       const page = await new QueryRun(source, new IndexRange(index, query), query, markers).run()
       this.#checkNotRebuilt(index)
@@ -206,7 +210,7 @@ export class Indexes implements StoreIndexes {
   explain(name: string, query: IndexQuery = {}): Promise<string | undefined> {
     return explainQuery(this, name, query, () =>
       this.#throughUpgrade(this.#requireReady(name), (index) =>
-        describeUnindexed(this.#source.leaderless?.(index) ?? this.#source, index),
+        describeUnindexed(this.#readerOf(index), index),
       ),
     )
   }
@@ -214,20 +218,22 @@ export class Indexes implements StoreIndexes {
   /**
    * Runs one step of an index's consistency check, which first scans the records for missing entries, and then the
    * entries for extra ones. Pass the result's `cursor` to continue. The cursor encodes the phase (0 or 1) and the last
-   * key.
+   * key. The replicas of multi-master buckets follow, with cursors of their own.
    */
   async check(name: string, cursor?: string): Promise<IndexCheck> {
     if (!this.#isReady(name)) await this.#admit()
     const index = this.#requireReady(name)
     const shape = IndexShape.of(index)
     const leaderless = this.#source.leaderless?.(index)
-    const purpose = `check ${index.number}${leaderless ? ' at replicas' : ''}`
-    if (leaderless !== undefined) {
-      const { next, ...step } = await leaderless.check(
-        cursor === undefined ? cursor : decodeCursor(shape, purpose, cursor),
-      )
-      return { ...step, ...(next && { cursor: encodeCursor(shape, purpose, next) }) }
+    const purpose = `check ${index.number}`
+    const atReplicas = `${purpose} at replicas`
+    const from = cursor === undefined ? undefined : positionIn(shape, atReplicas, cursor)
+    if (leaderless !== undefined && (cursor === undefined ? !leaderless.hasStrongKeys : from !== undefined)) {
+      const { next, ...step } = await leaderless.check(from?.length ? from : undefined)
+      return { ...step, ...(next && { cursor: encodeCursor(shape, atReplicas, next) }) }
     }
+    // The last multi-master keys have become strong during the check.
+    if (from !== undefined) return { records: 0, entries: 0, missing: [], extra: [], unindexed: {} }
     if (cursor === undefined) await this.#requireMarkers(this.#source, index)
     const position = cursor === undefined ? Uint8Array.of(0) : decodeCursor(shape, purpose, cursor)
     const isEntryPhase = position[0] === 1
@@ -246,7 +252,9 @@ export class Indexes implements StoreIndexes {
       ...(isEntryPhase
         ? { records: 0, entries: keys.length, missing: [], extra: found, unindexed: {} }
         : { records: keys.length, entries: 0, missing: found, extra: [], unindexed: countUnindexed(shape, listed) }),
-      ...(!(isEntryPhase && last === undefined) && { cursor: encodeCursor(shape, purpose, next) }),
+      ...(!isEntryPhase || last !== undefined
+        ? { cursor: encodeCursor(shape, purpose, next) }
+        : leaderless && { cursor: encodeCursor(shape, atReplicas, new Uint8Array()) }),
     }
   }
 }

@@ -65,9 +65,15 @@ export function encodeCursor({ name }: IndexShape, purpose: string, position: Ui
   return bytes.toString('base64url')
 }
 
-export function decodeCursor(shape: IndexShape, purpose: string, cursor: string): Uint8Array {
+/** Returns `undefined` if the cursor has another purpose. */
+export function positionIn(shape: IndexShape, purpose: string, cursor: string): Uint8Array | undefined {
   const position = Buffer.from(cursor, 'base64url').subarray(checkBytes)
-  if (encodeCursor(shape, purpose, position) === cursor) return position
+  return encodeCursor(shape, purpose, position) === cursor ? position : undefined
+}
+
+export function decodeCursor(shape: IndexShape, purpose: string, cursor: string): Uint8Array {
+  const position = positionIn(shape, purpose, cursor)
+  if (position !== undefined) return position
   throw new CaskadeError(
     'CASKADE_BAD_CURSOR',
     'this cursor belongs to another query: use it with the same index, values and direction as the page that ' +

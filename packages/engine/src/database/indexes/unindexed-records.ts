@@ -1,14 +1,12 @@
 import { prefixSuccessor } from '../../bytes/bytes.js'
 import type { CatalogIndex } from '../../interface/catalog.js'
 import type { Entry } from '../../interface/store.js'
-import { type DatabaseEnv, type LeaderlessIndex, pagesOf } from '../database-env.js'
+import { type IndexReader, pagesOf } from '../database-env.js'
 import { bufferOf, bytesOf } from './index-key-format.js'
 import { IndexShape } from './index-shape.js'
 
 // Counts the records that have no entry in an index, by reason. No reason names a key or a value, because a user who may
 // list indexes may lack permission to read records.
-
-type Sampler = Pick<DatabaseEnv, 'list'> & Partial<Pick<LeaderlessIndex, 'sample'>>
 
 const listedSampleMax = 100
 const explainedSampleMax = 10_000
@@ -29,7 +27,7 @@ const describe = (counts: Record<string, number>, sampled: number): string =>
     .join('; ')
 
 /** Says how many of the first records under the prefix have no entry. Returns `undefined` if all have one. */
-export async function describeUnindexed(env: Sampler, index: CatalogIndex): Promise<string | undefined> {
+export async function describeUnindexed(env: IndexReader, index: CatalogIndex): Promise<string | undefined> {
   const shape = IndexShape.of(index)
   const records = await sample(env, shape, explainedSampleMax)
   const reasons = describe(countUnindexed(shape, records), records.length)
@@ -41,7 +39,7 @@ export async function describeUnindexed(env: Sampler, index: CatalogIndex): Prom
  * `undefined` if the index has entries, if there are no records, or if they cannot be read now.
  */
 export async function diagnoseEmptyIndex(
-  env: Sampler,
+  env: IndexReader,
   index: CatalogIndex,
 ): Promise<{ readonly unmatched: number; readonly hint: string } | undefined> {
   const shape = IndexShape.of(index)
@@ -56,22 +54,21 @@ export async function diagnoseEmptyIndex(
   return { unmatched: records.length, hint: `the index has no entries: ${describe(counts, records.length)}` }
 }
 
-async function sampleIfEmpty(env: Sampler, shape: IndexShape): Promise<Entry[]> {
+async function sampleIfEmpty(env: IndexReader, shape: IndexShape): Promise<Entry[]> {
   const range = { gte: shape.markers.lt, lt: prefixSuccessor(bytesOf(shape.entryPrefix)), limit: 1 }
   for await (const { entries } of pagesOf(env, range)) if (entries.length > 0) return []
   return sample(env, shape, listedSampleMax)
 }
 
-async function sample(env: Sampler, shape: IndexShape, limit: number): Promise<Entry[]> {
+async function sample(env: IndexReader, shape: IndexShape, limit: number): Promise<Entry[]> {
   const { keys } = shape
   // Skip keys that begin with a zero byte. They belong to other Redis databases or to internal records, and would fill
   // the sample.
   const gte = keys.gte.length === 0 ? Uint8Array.of(1) : keys.gte
-  const pageLimit = Math.min(limit, 1000)
+  const range = { gte, lt: keys.lt, limit: Math.min(limit, 1000), withValues: true }
   const records: Entry[] = []
   let bytes = 0
-  const pages = env.sample?.(pageLimit) ?? pagesOf(env, { gte, lt: keys.lt, limit: pageLimit, withValues: true })
-  for await (const { entries } of pages)
+  for await (const { entries } of env.sample?.(range) ?? pagesOf(env, range))
     for (const record of entries) {
       bytes += record.value.length
       if (shape.covers(record.key, 0, record.key.length)) records.push(record)

@@ -1,14 +1,15 @@
 import {
+  type Bucket,
   type CheckPosition,
   type CheckRequest,
   type CheckResponse,
   type EntriesRequest,
   type EntriesResponse,
   type IndexQuorum,
-  mayMissWrites,
   multiMasterKeyBytesMax,
+  storesOfIndex,
 } from '@caskade/cluster/internal'
-import { type CatalogIndex, type Entry, type ErrorCode, recordKeyOf } from '@caskade/engine'
+import type { CatalogIndex, ErrorCode } from '@caskade/engine'
 import {
   bufferOf,
   bytesOf,
@@ -17,16 +18,14 @@ import {
   type NodeBuilds,
   type Page,
   type PageRange,
-  pageBytesMax,
 } from '@caskade/engine/internal'
-import { bucketLabel, type MultiMasterBucket } from '../../../keyspace/bucket-table.js'
+import { bucketLabel } from '../../../keyspace/bucket-table.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import type { LocalMember } from '../../member/local-member.js'
 import type { Deadline } from '../../request/request-timeouts.js'
 import type { BucketPages } from '../bucket-pages.js'
-import { entryOf, type MultiMaster, valueBytesOf } from '../multi-master.js'
+import type { MultiMaster } from '../multi-master.js'
 import { askReplica, gatherEntries } from './entry-requests.js'
-import { prefersKeyIndex } from './key-index.js'
 
 export interface BucketIndexDeps {
   readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'partitionCount' | 'buckets' | 'peers' | 'timeouts'>
@@ -36,8 +35,7 @@ export interface BucketIndexDeps {
 
 const retryMs = 20
 const timeoutMsMin = 1000
-/** A sample ends after this many empty pages, because few of the bucket's keys may have its prefix. */
-const samplePagesMax = 4
+const candidatesDefault = 1000
 /** A position of a check is the member (u32) and the partition (u16), then a key. */
 const positionHeadBytes = 6
 
@@ -46,32 +44,35 @@ const noRecord = { value: new Uint8Array(), tag: 0, sequence: 0, version: 0, wri
 const textOf = (bytes: Uint8Array, start = 0): string => bufferOf(bytes, start).toString('latin1')
 
 /**
- * One request's access to an index of a multi-master bucket (docs/internals/cluster/bucket-indexes.md). The replicas' entries name
- * candidates, which it reads at a quorum. `Indexes` then drops those that do not match.
+ * One request's access to an index's part in one multi-master bucket (docs/internals/cluster/bucket-indexes.md).
+ * `MergedIndex` and `IndexParts` combine the parts.
  */
-export class BucketIndex implements LeaderlessIndex {
+export class BucketIndex {
+  readonly bucketNumber: number
   readonly #deps: BucketIndexDeps
   readonly #index: CatalogIndex
   readonly #deadline: Deadline | undefined
 
-  constructor(deps: BucketIndexDeps, index: CatalogIndex, deadline?: Deadline) {
+  constructor(deps: BucketIndexDeps, index: CatalogIndex, bucketNumber: number, deadline?: Deadline) {
+    this.bucketNumber = bucketNumber
     this.#deps = deps
     this.#index = index
     this.#deadline = deadline
   }
 
   /** The bucket with its current quorums. */
-  get #bucket(): MultiMasterBucket {
+  get #bucket(): Bucket {
     const { name, number, prefix } = this.#index
-    const { buckets, node } = this.#deps.localMember
-    const bucket = buckets?.stored.multiMasterOf(Buffer.from(prefix))
-    if (node.topology!.catalog!.value.indexes?.every((each) => each.number !== number))
+    const topology = this.#deps.localMember.node.topology!
+    const bucket = topology.buckets.find((each) => each.number === this.bucketNumber)!
+    if (topology.catalog!.value.indexes?.every((each) => each.number !== number))
       throw new RequestError('CASKADE_UNKNOWN_INDEX', `the index ${name} was dropped during the request`)
-    if (bucket !== undefined) return bucket
-    throw new RequestError('CASKADE_UNAVAILABLE', `the bucket of the index ${name} has changed: try again`)
+    if (storesOfIndex(topology, prefix).includes(bucket.name)) return bucket
+    throw new RequestError('CASKADE_UNAVAILABLE', `a bucket of the index ${name} has changed: try again`)
   }
 
-  async list({ gte, lt, after, reverse = false, limit = 1000, withRecords }: PageRange): Promise<Page> {
+  /** Returns the next entries that the replicas have, without records. A record may no longer match its entry. */
+  async candidates({ gte, lt, after, reverse = false, limit = candidatesDefault }: PageRange): Promise<Page> {
     const { entryPrefix } = IndexShape.of(this.#index)
     const valuesOf = (key: Uint8Array): string => textOf(checkedCursor(key), entryPrefix.length)
     // The end of the whole index has another prefix.
@@ -83,49 +84,15 @@ export class BucketIndex implements LeaderlessIndex {
       const isComplete = await gatherEntries(this.#deps.localMember, quorum, request, timeoutMs)
       return isComplete ? quorum.candidates(limit, reverse) : undefined
     })
-    const candidates = keys.map((key) => bytesOf(entryPrefix + key))
-    const lastKey = last === undefined ? undefined : bytesOf(entryPrefix + last)
-    if (withRecords) return this.#read(candidates, lastKey)
-    return { entries: candidates.map((key) => ({ ...noRecord, key })), last: lastKey }
-  }
-
-  async #read(candidates: readonly Uint8Array[], last: Uint8Array | undefined): Promise<Page> {
-    const { multiMaster, localMember } = this.#deps
-    const bucket = this.#bucket
-    const options = mayMissWrites(bucket.replication) ? ({ widensTo: 'reachable' } as const) : { isPlain: true }
-    const reads = candidates.map((key) => ({ bucket, key: recordKeyOf(key), options }))
-    const results = await multiMaster.readEach(reads, pageBytesMax, () => localMember.runtime.nowMs() + this.#timeoutMs)
-    const entries: Entry[] = []
-    let bytes = 0
-    for (const [i, result] of results.entries()) {
-      const entry = entryOf(candidates[i]!, result)
-      if (entry === undefined) continue
-      entries.push(entry)
-      bytes += valueBytesOf(entry)
-      if (bytes >= pageBytesMax) return { entries, last: candidates[i] }
-    }
-    return { entries, last: results.length < candidates.length ? candidates[results.length - 1] : last }
-  }
-
-  async *sample(limit: number): AsyncGenerator<Pick<Page, 'entries'>, undefined> {
-    const { localMember, bucketPages } = this.#deps
-    const partitions = [...Array(localMember.partitionCount).keys()]
-    const { keys } = IndexShape.of(this.#index)
-    const keyOrder = prefersKeyIndex(localMember, this.#bucket, keys) ? 'ascending' : undefined
-    const range = { ...keys, keyOrder, partitions, limit, bytesMax: pageBytesMax } as const
-    let after: Uint8Array | undefined
-    for (let emptyPages = 0; emptyPages < samplePagesMax;) {
-      const { found, last } = await bucketPages.next(this.#bucket, { ...range, after, detail: 'values' })
-      yield { entries: found.flatMap(({ key, result }) => entryOf(key, result!) ?? []) }
-      if (last === undefined) return
-      if (found.length === 0) emptyPages++
-      after = last
+    return {
+      entries: keys.map((key) => ({ ...noRecord, key: bytesOf(entryPrefix + key) })),
+      last: last === undefined ? undefined : bytesOf(entryPrefix + last),
     }
   }
 
   async builds(): Promise<NodeBuilds> {
     const [built, possible] = [this.#quorum(true), this.#quorum(true)]
-    const { n } = this.#bucket.replication
+    const { n } = this.#bucket
     const request = this.#entriesRequest({ gte: '', lt: '', reverse: false }, 0)
     const responses = await Promise.all(
       built.members.map((member) => askReplica<EntriesResponse>(this.#deps.localMember, member, request)),
@@ -183,9 +150,10 @@ export class BucketIndex implements LeaderlessIndex {
     return (this.#deadline ?? this.#deps.localMember.timeouts.deadline()).timeoutMs
   }
 
-  get #aboutIndex(): Pick<EntriesRequest, 'epoch' | 'number' | 'wallMs'> {
+  get #aboutIndex(): Pick<EntriesRequest, 'epoch' | 'number' | 'bucket' | 'wallMs'> {
     const { localMember, multiMaster } = this.#deps
-    return { epoch: localMember.node.topology!.epoch, number: this.#index.number, wallMs: multiMaster.clock.now() }
+    const { epoch } = localMember.node.topology!
+    return { epoch, number: this.#index.number, bucket: this.bucketNumber, wallMs: multiMaster.clock.now() }
   }
 
   #entriesRequest(range: Pick<EntriesRequest, 'gte' | 'lt' | 'after' | 'reverse'>, limit: number): EntriesRequest {
@@ -193,7 +161,7 @@ export class BucketIndex implements LeaderlessIndex {
   }
 
   #quorum(isFirstBuild: boolean): IndexQuorum {
-    return this.#deps.localMember.node.indexes!.quorum(this.#bucket.replication.number, isFirstBuild)
+    return this.#deps.localMember.node.indexes!.quorum(this.#bucket.number, isFirstBuild)
   }
 
   /** Repeats `attempt` until it has a result. Its timeout grows, so that a replica with a slow disk can finish. */
@@ -201,11 +169,11 @@ export class BucketIndex implements LeaderlessIndex {
     attempt: (timeoutMs: number) => Promise<T | undefined>,
     soleNode?: () => number | undefined,
   ): Promise<T> {
-    const { node, runtime } = this.#deps.localMember
+    const { node, runtime, buckets } = this.#deps.localMember
     const { clock } = this.#deps.multiMaster
     const beganMs = runtime.nowMs()
     const deadlineMs = beganMs + this.#timeoutMs
-    if (!clock.isKnown) await clock.ready(this.#bucket.replication.r > 1, deadlineMs)
+    if (!clock.isKnown) await clock.ready(this.#bucket.r > 1, deadlineMs)
     do {
       const result = await attempt(Math.max(timeoutMsMin, runtime.nowMs() - beganMs))
       if (result !== undefined) return result
@@ -216,9 +184,11 @@ export class BucketIndex implements LeaderlessIndex {
         'CASKADE_UNAVAILABLE',
         `node ${soleNode()} did not respond, or cannot read its store: try again`,
       )
+    const { name } = this.#bucket
+    const bucket = buckets?.multiMaster.find(({ multiMaster }) => multiMaster === name)
     throw new RequestError(
       'CASKADE_UNAVAILABLE',
-      `too few replicas of the ${bucketLabel(this.#bucket)} responded with the index ${this.#index.name}: try again. ` +
+      `too few replicas of ${bucket ? `the ${bucketLabel(bucket)}` : 'a bucket'} responded with the index ${this.#index.name}: try again. ` +
         '"caskade index list" names the nodes that are building it',
     )
   }

@@ -1,10 +1,14 @@
-import { type CheckRequest, type EntriesRequest, storesOfIndex } from '@caskade/cluster/internal'
+import { type CheckRequest, type EntriesRequest, indexesSpanStores, storesOfIndex } from '@caskade/cluster/internal'
 import type { CatalogIndex } from '@caskade/engine'
-import { type DatabaseEnv, type TaskRound, withProgress } from '@caskade/engine/internal'
+import { type DatabaseEnv, type IndexReader, type LeaderlessIndex, type TaskRound, withProgress } from '@caskade/engine/internal'
+import { bucketChangingError } from '../../../keyspace/bucket-table.js'
+import { rangeUnder } from '../../../keyspace/keys.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import type { DeferrableRequest } from '../../member/deferrable-request.js'
 import type { Deadline } from '../../request/request-timeouts.js'
 import { BucketIndex, type BucketIndexDeps } from './bucket-index.js'
+import { IndexParts } from './index-parts.js'
+import { MergedIndex } from './merged-index.js'
 
 /** Interval at which a node looks whether it must build again, and at most between two polls of a first build. */
 const pollMsMax = 500
@@ -30,28 +34,37 @@ export class BucketIndexes {
     deps.localMember.peers.handlers.set('index-clock', () => this.#clockMs)
   }
 
-  /** Returns the index, or `undefined` if its keys are strong. */
-  of(index: CatalogIndex, deadline?: Deadline): BucketIndex | undefined {
-    const [store, other] = storesOfIndex(this.#deps.localMember.node.topology ?? {}, index.prefix)
-    return store === '' || other !== undefined ? undefined : new BucketIndex(this.#deps, index, deadline)
+  /** Returns the index's part in multi-master buckets, or `undefined` if all its keys are strong. */
+  of(index: CatalogIndex, deadline?: Deadline): LeaderlessIndex | undefined {
+    const { topology } = this.#deps.localMember.node
+    const stores = storesOfIndex(topology ?? {}, index.prefix)
+    const parts = (topology?.buckets ?? [])
+      .filter(({ name }) => stores.includes(name))
+      .map(({ number }) => new BucketIndex(this.#deps, index, number, deadline))
+    return parts.length === 0 ? undefined : new IndexParts(parts, stores.includes(''))
+  }
+
+  readerOf(index: CatalogIndex, strong: IndexReader, deadline?: Deadline): IndexReader {
+    return new MergedIndex(this.#deps, index, strong, deadline)
   }
 
   /** Throws unless an index can have this prefix. */
   checkPrefix(prefix: string): void {
-    const { localMember } = this.#deps
-    const [, other] = storesOfIndex(localMember.node.topology ?? {}, prefix)
-    if (other !== undefined)
+    const { node, buckets } = this.#deps.localMember
+    if (node.topology === undefined || indexesSpanStores(node.topology)) return
+    for (const { bucket } of buckets?.spansIn(rangeUnder(Buffer.from(prefix))) ?? [])
+      if (bucket !== undefined && bucket.state !== 'active') throw bucketChangingError(bucket)
+    if (storesOfIndex(node.topology, prefix).length > 1)
       throw new RequestError(
         'CASKADE_WRONG_BUCKET_KIND',
-        'the keys of an index must be all strong, or all in one multi-master bucket, but the prefix ' +
-          `${JSON.stringify(prefix)} covers several buckets: create an index for each, with a prefix inside it`,
+        `the prefix ${JSON.stringify(prefix)} covers several buckets, which an index can only after ` +
+          '"caskade upgrade finish": run that, or create an index for each, with a prefix inside it',
       )
   }
 
   /** Starts the tasks. */
   start(env: DatabaseEnv, onError: (error: Error) => void): void {
     const { localMember } = this.#deps
-    const all = (): CatalogIndex[] => env.catalog?.indexes?.filter((index) => this.of(index) !== undefined) ?? []
     const builds = env.tasks.add({
       name: 'replica-indexes',
       isWanted: () => (localMember.node.topology?.buckets.length ?? 0) > 0,
@@ -62,7 +75,11 @@ export class BucketIndexes {
       },
       onError,
     })
-    const unready = (): CatalogIndex[] => all().filter(({ building }) => building !== undefined)
+    // `IndexBuilder` has the others.
+    const unready = (): CatalogIndex[] =>
+      env.catalog?.indexes?.filter(
+        (index) => index.building && (index.building.hasStrongEntries || this.of(index)?.hasStrongKeys === false),
+      ) ?? []
     const readiness = env.tasks.add({
       name: 'index-readiness',
       isWanted: () => unready().length > 0,
@@ -130,7 +147,7 @@ export class BucketIndexes {
   }
 
   async #declareIfBuilt(env: DatabaseEnv, index: CatalogIndex): Promise<void> {
-    if (!(await this.of(index)?.builds())?.hasQuorum) return
+    if ((await this.of(index)?.builds())?.hasQuorum === false) return
     await env.change((catalog) => withProgress(catalog, index.number, undefined))
   }
 }
