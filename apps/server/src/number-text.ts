@@ -63,6 +63,19 @@ export function evictionText({
   return `on: ${policy.startsWith('volatile') ? 'keys with an expiry' : 'keys'} are deleted above ${limit} (${policy})${used}${spared}`
 }
 
+export function bucketLimitText(limit: {
+  prefix: string
+  maxBytes: number
+  bytes?: number | undefined
+  isMultiMaster?: boolean | undefined
+}): string {
+  const name = limit.prefix === '' ? 'the default bucket' : `the bucket ${JSON.stringify(limit.prefix)}`
+  const size = bytesText(limit.maxBytes)
+  if (limit.isMultiMaster) return `off: the limit of ${size} has no effect, because the keys of ${name} are multi-master`
+  const used = limit.bytes === undefined ? '' : `; ${bytesText(limit.bytes)} at the last count`
+  return `on: keys of ${name} are deleted above ${size}${used}`
+}
+
 /** Names the buckets that a size limit does not cover. */
 export const sparedText = (prefixes: readonly string[]): string =>
   `multi-master keys are neither counted nor evicted (${prefixes.map((prefix) => (prefix === '' ? 'the default bucket' : JSON.stringify(prefix))).join(', ')})`

@@ -16,7 +16,7 @@ export interface LoadingStatus {
 }
 
 /** The parts of a backup's catalog that take effect when its restore ends. */
-export type Protections = Pick<Catalog, 'users' | 'awaitsLogin' | 'eviction'>
+export type Protections = Pick<Catalog, 'users' | 'awaitsLogin' | 'eviction' | 'bucketLimits'>
 
 /** Parses the reply to CASKADE.LOADING STATUS. Resolves to `undefined` if the database cannot be closed. */
 export async function loadingStatusIn(reply: Promise<unknown>): Promise<LoadingStatus | undefined> {

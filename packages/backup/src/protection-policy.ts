@@ -15,7 +15,7 @@ export interface RestoredProtections {
   /** Present if the original nodes had a password, and the destination is a directory or has none. */
   readonly omitsPassword?: true
   /**
-   * Present if the original database had a `maxmemory` limit, but the destination has kept its own, or is of an earlier
+   * Present if the original database had size limits, but the destination has kept its own, or is of an earlier
    * release.
    */
   readonly omitsEviction?: true
@@ -36,17 +36,17 @@ function usersFor(users: NewestLogins['users'], hasOwn: boolean): [Protections, 
 /** Decides which protections of a backup its destination gets. `own` is `undefined` if that cannot take any. */
 export function protectionsFor(
   logins: NewestLogins,
-  eviction: Catalog['eviction'],
+  { eviction, bucketLimits }: Pick<Catalog, 'eviction' | 'bucketLimits'>,
   own: OwnProtections,
 ): { protections: Protections; result: RestoredProtections } {
   const [protections, users] = usersFor(logins.users, own.hasUsers)
   const takesLimit = !own.hasLimit
   return {
-    protections: { ...protections, ...(takesLimit && eviction && { eviction }) },
+    protections: { ...protections, ...(takesLimit && { ...(eviction && { eviction }), ...(bucketLimits && { bucketLimits }) }) },
     result: {
       ...(users && { users }),
       ...(logins.hasPassword && !own.hasPassword && { omitsPassword: true }),
-      ...(!takesLimit && Boolean(eviction?.maxmemory) && { omitsEviction: true }),
+      ...(!takesLimit && Boolean(eviction?.maxmemory || bucketLimits) && { omitsEviction: true }),
     },
   }
 }

@@ -204,7 +204,7 @@ export async function restoreTo(
     id: /^[0-9a-f]{12}$/.exec(interrupted?.id ?? '')?.[0] ?? randomBytes(6).toString('hex'),
   }
   const logins = await newestLogins(repository, contents, settings)
-  const { protections, result } = protectionsFor(logins, settings.catalog?.eviction, destination.own)
+  const { protections, result } = protectionsFor(logins, settings.catalog ?? {}, destination.own)
   const { clockSteps: steps } = contents
   const offsetMs = expiryOffsetMs(contents, Date.now())
   await destination.begin(plan, settings, protections, { steps, now: () => Date.now() + offsetMs })

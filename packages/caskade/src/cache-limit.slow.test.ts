@@ -1,6 +1,7 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { LimitedKeys } from '@caskade/engine/internal'
 import { SimulatedRuntime } from '@caskade/engine/testing'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { KeyvCaskade } from './keyv.js'
@@ -37,6 +38,15 @@ describe.each(['lsm', 'bitcask', ':memory:'] as const)('a cache in %s', (store) 
     await db.getEntry('1001')
     put(['1002'])
     expect(await keysLater()).toEqual([...names(0, 3), ...names(903, 1000)])
+  })
+
+  test('maxBytes limits each prefix by itself, and evicts no other key', async () => {
+    const { db, put, keysLater } = await cache({ maxmemory: 0, maxBytes: { 1: '10k', 11: 0, 12: 1000, 3: '1mb' } })
+    put([...names(0, 1500), '0', '3'])
+    db.getSync('1000')
+    db.getSync('1200')
+    const [spared, inner] = [names(100, 200), ['1200', ...names(291, 300)]]
+    expect(await keysLater()).toEqual(['0', '1000', ...spared, ...inner, ...names(901, 1500), '3'])
   })
 
   test.each(['volatile-lru', 'volatile-lfu', 'volatile-ttl'] as const)(
@@ -166,4 +176,29 @@ test('only the LFU policies warn that LRU runs', async () => {
     'allkeys-lru',
     'volatile-lru',
   ])
+})
+
+test('a pass for a prefix reads only its keys', async () => {
+  const runtime = new SimulatedRuntime()
+  const db = await open(newDirectory(), { runtime, maxBytes: { 10: '10k' } })
+  onTestFinished(() => runtime.finish(db.close()))
+  for (const key of names(0, 5000)) db.putSync(key, value)
+  using has = vi.spyOn(LimitedKeys.prototype, 'has')
+  await runtime.advance(300)
+  expect(has).toHaveBeenCalledTimes(100)
+})
+
+test.each([
+  ['100mb', TypeError, 'maxBytes must be an object with a size for each prefix'],
+  [new Map([['page:', 1]]), TypeError, 'maxBytes must be an object with a size for each prefix'],
+  [{ 'page:': 'much' }, RangeError, 'maxBytes of "page:" must be a whole number of bytes'],
+  [{ 'page:': -1 }, RangeError, 'maxBytes of "page:" must be a whole number of bytes'],
+])('open() refuses the maxBytes %j', async (maxBytes, type, message) => {
+  const opening = open(':memory:', { maxBytes: maxBytes as never })
+  await expect(opening).rejects.toThrow(type)
+  await expect(opening).rejects.toThrow(message)
+})
+
+test('open() names the command that limits a prefix on a server', async () => {
+  await expect(open('caskade://127.0.0.1:1', { maxBytes: {} } as never)).rejects.toThrow('--max-bytes')
 })

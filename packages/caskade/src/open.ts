@@ -122,7 +122,7 @@ export function open(location: string, given: OpenOptions & RemoteOptions = {}):
 }
 
 /** The options of an embedded database that are not options of its store. */
-const ownOptions = ['encoding', 'keyEncoding', 'maxmemory', 'maxmemoryPolicy']
+const ownOptions = ['encoding', 'keyEncoding', 'maxmemory', 'maxmemoryPolicy', 'maxBytes']
 
 const schemeOf = (location: string): string | undefined => /^([a-z][a-z0-9+.-]+):\/\//i.exec(location)?.[1]
 
@@ -136,7 +136,7 @@ async function openOnce(
 ): Promise<Database<unknown, Key>> {
   checkNodeVersion()
   checkOptionsObject('open', given)
-  const { encoding, keyEncoding, maxmemory, maxmemoryPolicy, ...options } = given
+  const { encoding, keyEncoding, maxmemory, maxmemoryPolicy, maxBytes, ...options } = given
   for (const [name, value] of Object.entries({ encoding, keyEncoding }))
     if (value !== undefined && value !== 'bytes')
       throw new TypeError(`${name} must be 'bytes' or undefined, got ${describeValue(value)}`)
@@ -144,6 +144,10 @@ async function openOnce(
   if (scheme !== undefined && (maxmemory ?? maxmemoryPolicy) !== undefined)
     throw new TypeError(
       'maxmemory applies only to an embedded database: on a server, use --maxmemory or CONFIG SET maxmemory',
+    )
+  if (scheme !== undefined && maxBytes !== undefined)
+    throw new TypeError(
+      'maxBytes applies only to an embedded database: on a server, use "caskade bucket put PREFIX --kind strong --max-bytes SIZE"',
     )
   // Import the client lazily, so that a program with an embedded database never loads it.
   if (scheme === 'caskade' || scheme === 'caskades') return (await loadClientDatabase()).openRemote(location, given)

@@ -6,7 +6,6 @@ import {
   borrowPlain,
   CaskadeError,
   EventTurn,
-  type EvictionSettings,
   expiryAfter,
   historyOf,
   indexesOf,
@@ -39,6 +38,7 @@ import {
   withMembersLater,
   yieldAfter,
   yieldIfDue,
+  type EvictionLimit,
 } from '@caskade/engine/internal'
 import { caches, startEviction } from './cache-limit.js'
 import {
@@ -122,21 +122,21 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
    * most directories this is `undefined`.
    */
   readonly #collector: Collector | undefined
-  readonly #finishEviction: (() => Promise<void>) | undefined
+  readonly #finishEviction: (() => Promise<unknown>) | undefined
   #isClosed = false
 
   constructor(
     store: Store,
     encodings: Encodings,
     options: Pick<OpenOptions, 'onEvent' | 'runtime'>,
-    eviction?: EvictionSettings,
+    eviction: readonly EvictionLimit[] = [],
   ) {
     this.#store = store
     this.#reads = asyncReadsOf(store)
     this.#watchers = new StoreWatchers(store)
     this.#clock = store.clock.now
     this.#decoder = new RecordDecoder(encodings, store.clock)
-    if (eviction !== undefined && store.stats().readOnlyReason === undefined) {
+    if (eviction.length > 0 && store.stats().readOnlyReason === undefined) {
       this.#finishEviction = startEviction(store, eviction, options, () => this.#collector?.wake())
       caches.add(this)
     }

@@ -14,6 +14,7 @@ export type { CatchUpRequest, CatchUpResponse } from './multi-master/convergence
 export { CopyCount, type PartitionWrites } from './multi-master/convergence/copy-count.js'
 export type { ReplicaDifference, ReplicaScrubProgress } from './multi-master/convergence/replica-scrub.js'
 export type * from './multi-master/indexes/index-messages.js'
+export { topologyLimits } from './coordination/topology-limits.js'
 export type { IndexQuorum } from './multi-master/indexes/index-quorum.js'
 export type {
   QuorumScanHost,

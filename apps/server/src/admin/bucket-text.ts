@@ -1,4 +1,5 @@
 // Formats the list of buckets for display. The admin page also imports this file, so it must not use Node APIs.
+import { bytesText } from '../number-text.js'
 import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
 
 export const bucketColumns: readonly string[] = ['Prefix', 'Kind', 'N', 'R', 'W', 'Rule', 'Expiry']
@@ -15,10 +16,11 @@ const countCell = (requested: number | undefined, inForce = requested): string =
 
 /** Returns the cells of `bucketColumns`. The caller must escape the prefix. */
 export function bucketCells(bucket: BucketResponse): string[] {
-  const { prefix, kind, state, n, r, w, rule = '-', siblingsMax, ttlSeconds, inForce } = bucket
+  const { prefix, kind, state, n, r, w, rule = '-', siblingsMax, ttlSeconds, maxBytes, inForce } = bucket
+  const limit = maxBytes === undefined ? '' : ` (up to ${bytesText(maxBytes)})`
   return [
     prefix === '' ? '(default)' : prefix,
-    state === 'active' ? kind : `${kind} (${state})`,
+    (state === 'active' ? kind : `${kind} (${state})`) + limit,
     countCell(n, inForce?.n),
     countCell(r, inForce?.r),
     countCell(w, inForce?.w),

@@ -43,6 +43,7 @@ export async function nodeStatus(node: ReportedNode): Promise<object> {
     backup: backups.target.reported,
     history: router.history.stats(clusterClock.now()),
     eviction: router.eviction.stats,
+    bucketLimits: router.eviction.bucketStats,
     tasks: taskStatuses(router),
   }
 }

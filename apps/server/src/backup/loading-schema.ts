@@ -31,4 +31,14 @@ export const LoadedProtections = Type.Object({
       policy: Type.String({ pattern: `^(${evictionPolicies.join('|')})$` }),
     }),
   ),
+  bucketLimits: Type.Optional(
+    Type.Array(
+      Type.Object({
+        prefix: Type.String(),
+        maxBytes: Type.Integer({ minimum: 1 }),
+        nested: Type.Optional(Type.Array(Type.String({ minLength: 1 }))),
+      }),
+      { minItems: 1 },
+    ),
+  ),
 })

@@ -36,7 +36,7 @@ const isMember = ({ route }: Router): boolean => route.epoch !== 0
 
 export async function loadingStatus({ router, gate }: LoadingNode): Promise<LoadingStatus> {
   await router.env.catchUp()
-  const { loading, users = [], eviction } = router.env.catalog ?? {}
+  const { loading, users = [], eviction, bucketLimits } = router.env.catalog ?? {}
   const isCluster = isMember(router)
   return {
     canClose: !isCluster || protocolOf(router.localMember!.node.topology ?? {}) >= gates.closedRestore.protocol,
@@ -44,7 +44,7 @@ export async function loadingStatus({ router, gate }: LoadingNode): Promise<Load
     reason: gate.closure?.reason,
     isCluster,
     hasUsers: users.length > 0,
-    hasLimit: Boolean(eviction?.maxmemory),
+    hasLimit: Boolean(eviction?.maxmemory || bucketLimits),
     ...gate.secrets,
   }
 }
@@ -98,8 +98,9 @@ export async function syncLoaded({ router, gate }: LoadingNode): Promise<void> {
 
 /** Returns the catalog with those protections of a backup that the database does not have of its own. */
 function withProtections({ router, gate }: LoadingNode, catalog: Catalog, given: Protections): Catalog {
-  const { users, awaitsLogin, eviction } = given
-  const next = eviction === undefined || catalog.eviction?.maxmemory ? catalog : { ...catalog, eviction }
+  const { users, awaitsLogin, eviction, bucketLimits } = given
+  const limited = bucketLimits === undefined || catalog.bucketLimits ? catalog : { ...catalog, bucketLimits }
+  const next = eviction === undefined || catalog.eviction?.maxmemory ? limited : { ...limited, eviction }
   if (catalog.users?.length) return next
   if (users === undefined) return awaitsLogin && !gate.secrets.hasPassword ? { ...next, awaitsLogin } : next
   if (isMember(router) && !gate.secrets.hasOwnSecret) throw refusal(sharedSecretProblem)

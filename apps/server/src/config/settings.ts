@@ -824,6 +824,12 @@ export const settings = [
     commands: ['bucket put'],
   },
   {
+    name: 'max-bytes',
+    type: 'bytes',
+    help: "evict a strong bucket's least recently used keys above this size; 0 means no limit",
+    commands: ['bucket put'],
+  },
+  {
     name: 'owners',
     type: 'integer',
     min: 1,

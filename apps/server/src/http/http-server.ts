@@ -218,7 +218,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     indexRoutes(options.router.indexes, options.router.store.clock),
     historyRoutes(options, port),
     userRoutes(options.users),
-    bucketRoutes(options.router.clusterParts),
+    bucketRoutes(options.router.buckets),
     checkpointRoute(options.backups),
     nodeRoutes(options.probes),
     clusterRoutes(options.cluster),

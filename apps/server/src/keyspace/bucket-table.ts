@@ -172,7 +172,7 @@ export const scriptAdvice = `${databaseAdvice}. Either way, give the script's ke
 /** The other way out of a request with the consistency level `strong`. */
 export const quorumAdvice = 'use the consistency quorum, which sees every acknowledged write if r + w > n'
 
-export const needsStrongMessage = (what: string, bucket: KeyBucket, alternative?: string): string =>
+export const needsStrongMessage = (what: string, bucket: Pick<KeyBucket, 'prefix'>, alternative?: string): string =>
   `${what} needs a strong bucket, but the key is in the multi-master ${bucketLabel(bucket)}: ${strongBucketAdvice}` +
   (alternative === undefined ? '' : `, or ${alternative}`)
 

@@ -16,6 +16,7 @@ import { type FailedCondition, type Operation, unobserved, withoutValue } from '
 import { RequestError } from '../keyspace/request-error.js'
 import type { ClusterParts } from './cluster-parts.js'
 import { NodeEnv } from './database/node-env.js'
+import { LimitedBuckets } from './buckets/limited-buckets.js'
 import { NodeEviction } from './database/node-eviction.js'
 import { NodeHistory } from './database/node-history.js'
 import { NodeIndexes } from './database/node-indexes.js'
@@ -97,6 +98,7 @@ export class Router {
   readonly history: NodeHistory
   readonly garbage: Collector
   readonly eviction: NodeEviction
+  readonly buckets: LimitedBuckets
   /**
    * Executes a cluster's requests at partition leaders, whereas `multiMaster` executes them at a quorum of replicas.
    * Both are `undefined` if this node cannot be part of a cluster.
@@ -123,6 +125,7 @@ export class Router {
       onError: (error) => onWarning?.('keys-not-evicted', error),
       onPolicyWarning: (message) => onWarning?.('lfu-runs-as-lru', new Error(message)),
     })
+    this.buckets = new LimitedBuckets(this.env, clusterParts)
     this.effects = clusterParts?.leader.effects ?? new Effects()
     this.history = new NodeHistory(this.env, localMember)
     this.#standalone = new StandaloneRoute(store, this.runtime, partitionCount, observer, () => this.route)

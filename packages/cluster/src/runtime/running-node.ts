@@ -436,6 +436,8 @@ export class RunningNode extends NodeRequests {
         'applies only to a new cluster, but this data directory has keys or indexes. Start without it, or ' +
           'with an empty data directory, into which "caskade export" and "caskade import" can move the keys',
       )
+    if (catalog?.bucketLimits !== undefined)
+      throw refusal('applies only to a new cluster, but this data directory has buckets with size limits. Start without it')
     const aloneReason = this.#options.staysAlone?.(catalog)
     if (aloneReason !== undefined) throw refusal(`needs this node to run as a one-node cluster, but ${aloneReason}`)
     await this.#beginJournals()

@@ -37,6 +37,7 @@ const partOfField: Readonly<Record<keyof Catalog, CopiedPart | undefined>> = {
   loading: undefined,
   lastLoadingId: undefined,
   eviction: 'eviction',
+  bucketLimits: 'eviction',
 }
 
 /**

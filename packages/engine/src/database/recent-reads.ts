@@ -1,6 +1,8 @@
 import { hashKey } from '../bytes/key-hash.js'
 import type { Store } from '../interface/store.js'
 import { isHiddenKey } from '../keys/hidden-key-format.js'
+import { ranksByUse } from './eviction/eviction-settings.js'
+import { type EvictionLimit, hasPrefix } from './eviction/prefix-limit.js'
 
 /**
  * Array elements in each set (bucket) of the set-associative table. A set holds four pairs of a key hash and a last
@@ -19,6 +21,7 @@ export class RecentReads {
   readonly #now: () => number
   #table = new Float64Array()
   #mask = 0
+  #prefixes: readonly Uint8Array[] | undefined
 
   /**
    * `now` returns the current logical time. It must be comparable with the records' sequence numbers or versions
@@ -30,21 +33,25 @@ export class RecentReads {
   }
 
   /**
-   * Starts tracking the store's reads, with a table sized for the `maxmemory` value `limit`. Existing entries are kept
-   * unless the table has to grow.
+   * Tracks the reads that these limits need, or none. Existing entries are kept unless the table has to grow. If all
+   * limits have a prefix, other keys are not tracked, because they would displace theirs.
    */
-  start(limit: number): void {
+  track(limits: readonly EvictionLimit[]): void {
+    const ranking = limits.filter(({ policy }) => ranksByUse(policy))
+    if (ranking.length === 0) {
+      this.#store.onRead = undefined
+      this.#table = new Float64Array()
+      return
+    }
+    const isForAll = ranking.some(({ prefix }) => prefix === undefined)
+    this.#prefixes = isForAll ? undefined : ranking.map(({ prefix }) => Buffer.from(prefix!))
+    const limit = ranking.reduce((sum, { maxmemory }) => sum + maxmemory, 0)
     const sets = Math.min(Math.max(2 ** Math.floor(Math.log2(limit / 256)), setsMin), setsMax)
     if (sets * numbersPerSet > this.#table.length) {
       this.#table = new Float64Array(sets * numbersPerSet)
       this.#mask = sets - 1
     }
     this.#store.onRead = this.#recordRead
-  }
-
-  stop(): void {
-    this.#store.onRead = undefined
-    this.#table = new Float64Array()
   }
 
   /** Returns the time at which the key with this hash was last read, or 0 if unknown. */
@@ -54,11 +61,18 @@ export class RecentReads {
   }
 
   readonly #recordRead = (source: Uint8Array, start: number, end: number): void => {
-    if (isHiddenKey(source, start, end)) return
+    if (isHiddenKey(source, start, end) || !this.#isTracked(source, start, end)) return
     const hash = hashKey(source, start, end)
     const at = this.#slotOf(hash)
     this.#table[at] = hash
     this.#table[at + 1] = this.#now()
+  }
+
+  #isTracked(source: Uint8Array, start: number, end: number): boolean {
+    const prefixes = this.#prefixes
+    if (prefixes === undefined) return true
+    for (let i = 0; i < prefixes.length; i++) if (hasPrefix(source, start, end, prefixes[i]!)) return true
+    return false
   }
 
   #slotOf(hash: number): number {

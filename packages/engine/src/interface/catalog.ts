@@ -115,6 +115,15 @@ export interface EvictionSettings {
   readonly policy: EvictionPolicy
 }
 
+/** The size limit of a server's strong bucket. */
+export interface BucketLimit {
+  readonly prefix: string
+  /** Limit on the bytes of the bucket's live keys and values, counting one replica. */
+  readonly maxBytes: number
+  /** The prefixes of the buckets inside it, whose keys it neither counts nor evicts. */
+  readonly nested?: readonly string[] | undefined
+}
+
 /**
  * The mark of an unfinished restore into a server, import from a running Redis, or rewrite of the expiries in a cluster
  * whose time stood still. Nodes refuse clients meanwhile.
@@ -173,6 +182,8 @@ export interface Catalog {
    * command-line flags from which a node last set them.
    */
   readonly eviction?: (EvictionSettings & { readonly flags?: string }) | undefined
+  /** Like `eviction`, for single buckets. Absent if there are none. */
+  readonly bucketLimits?: readonly BucketLimit[] | undefined
 }
 
 /** Access to a store's catalog (its metadata), and to the features that the catalog enables: history and indexes. */

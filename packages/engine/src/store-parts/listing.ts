@@ -111,12 +111,12 @@ export function* listing(store: ListableStore, range: ListRange): Generator<Entr
 const workPerScanMin = 16_384
 
 /**
- * Lists all keys for a long background task. It periodically switches to a new scan, because a single scan would pin
+ * Lists a range for a long background task. It periodically switches to a new scan, because a single scan would pin
  * the files that flushes and compactions replace. It may therefore yield records written after it started.
  */
 export function* renewedListing(
   store: ListableStore & Pick<Store, 'logged'>,
-  range: Pick<ListRange, 'purpose' | 'sortsAhead'>,
+  range: Pick<ListRange, 'purpose' | 'database' | 'sortsAhead' | 'gte' | 'lt'>,
 ): Generator<Entry | Pause, undefined, undefined> {
   const firstSequence = store.capabilities.ordered ? store.logged!.sequence : -1
   let after: Uint8Array | undefined

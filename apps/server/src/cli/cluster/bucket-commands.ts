@@ -19,6 +19,12 @@ function pathOf({ args: [prefix], config }: CommandContext): string {
   return `/api/v1/buckets/${percentEncode(Buffer.from(prefix ?? ''))}`
 }
 
+/** A size limit alone does not turn a standalone node into a cluster. */
+const setsOnlyLimit = ({ config }: CommandContext): boolean =>
+  config.optionalNumber('max-bytes') !== undefined &&
+  config.optionalText('kind') !== 'multi-master' &&
+  !config.optionalNumber('ttl-seconds')
+
 async function requestAndPrint<Body>(
   context: CommandContext,
   request: HttpRequest,
@@ -34,7 +40,7 @@ async function requestAndPrint<Body>(
   const note = 'Waiting for the node. Searching a large multi-master bucket for keys can take minutes.\n'
   let timer: NodeJS.Timeout | undefined
   try {
-    if (request.method === 'PUT') await confirmPartitioning(client, context, false)
+    if (request.method === 'PUT' && !setsOnlyLimit(context)) await confirmPartitioning(client, context, false)
     if (isChange) timer = setTimeout(() => err.write(note), slowChangeMs)
     const { body } = await client.ask(request)
     out.write(config.text('output') === 'table' ? formatTable(JSON.parse(body.toString())) : `${body}\n`)
@@ -68,6 +74,7 @@ export const put: Command = (context) => {
     rule: config.optionalText('rule'),
     siblingsMax: config.optionalNumber('siblings-max'),
     ttlSeconds: config.optionalNumber('ttl-seconds'),
+    maxBytes: config.optionalNumber('max-bytes'),
   })
   const headers = { 'content-type': 'application/json' }
   return requestAndPrint(

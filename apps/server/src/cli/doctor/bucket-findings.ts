@@ -1,9 +1,9 @@
 import { bucketNames } from '@caskade/cluster/internal'
 import { missingQuorumMessages, quorumChangeMessages } from '../../admin/bucket-status.js'
 import type { BucketStatus, ClusterReport } from '../../admin/cluster-schema.js'
-import { strongBucketAdvice } from '../../keyspace/bucket-table.js'
+import { bucketLabel, strongBucketAdvice } from '../../keyspace/bucket-table.js'
 import { sparedText } from '../../number-text.js'
-import type { EvictionStats } from '../../routing/database/node-eviction.js'
+import type { BucketLimitStats, EvictionStats } from '../../routing/database/node-eviction.js'
 import { type Finding, problem, warning } from './finding.js'
 
 const shellWord = (text: string): string =>
@@ -31,6 +31,23 @@ export function evictionFindings(eviction: EvictionStats | undefined): Finding[]
   if (eviction?.sparedBuckets === undefined || eviction.policy === 'noeviction') return []
   const text = `maxmemory is set, but ${sparedText(eviction.sparedBuckets)}.`
   return [warning(text, `Give those keys an expiry. If they belong to the cache, ${strongBucketAdvice}.`)]
+}
+
+/** Reports the limits of buckets that have no effect, or that do not protect the other keys. */
+export function* limitFindings(limits: readonly BucketLimitStats[], eviction: EvictionStats | undefined): Generator<Finding> {
+  for (const { prefix, isMultiMaster } of limits) {
+    if (!isMultiMaster) continue
+    const command = `caskade bucket put ${prefix === '' ? '--default' : shellWord(prefix)}`
+    yield warning(
+      `The size limit of the ${bucketLabel({ prefix })} has no effect, because its keys are multi-master.`,
+      `Run "${command} --kind strong", or remove the limit with "${command} --kind multi-master --max-bytes 0".`,
+    )
+  }
+  if (limits.length > 0 && eviction?.policy.startsWith('allkeys-'))
+    yield warning(
+      `Buckets have size limits, but maxmemory with ${eviction.policy} also evicts the keys outside them.`,
+      'If those are no cache, run CONFIG SET maxmemory 0.',
+    )
 }
 
 function adviceFor({ prefix, change, needsGiveUp }: BucketStatus, dead: readonly number[]): string {

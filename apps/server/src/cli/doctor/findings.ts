@@ -11,7 +11,7 @@ import { limitFor } from '../../connections/share-policy.js'
 import { manualPage } from '../../manual-page.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
 import { partitionWarnings } from '../../redis/partition-notes/partition-advice.js'
-import { bucketFindings, evictionFindings } from './bucket-findings.js'
+import { bucketFindings, evictionFindings, limitFindings } from './bucket-findings.js'
 import { encryptionFindings } from './encryption-findings.js'
 import { type Finding, problem, warning } from './finding.js'
 import { layoutFindings } from './layout-findings.js'
@@ -71,6 +71,10 @@ export function findingsOf(
       ...checkups.flatMap((checkup) => [...openFileFindings(checkup)]),
       ...machines.flatMap((machine) => [...machineFindings(machine, inspections)]),
       ...evictionFindings(inspections.find(({ eviction }) => eviction !== undefined)?.eviction),
+      ...inspections
+        .filter(({ bucketLimits }) => bucketLimits !== undefined)
+        .slice(0, 1)
+        .flatMap(({ bucketLimits, eviction }) => [...limitFindings(bucketLimits!, eviction)]),
     ],
     programs: [
       ...partitionWarnings({

@@ -2,7 +2,7 @@ import { clockOffsetMs } from '@caskade/cluster/internal'
 import type { Checkup } from '../../admin/checkup.js'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { failureReason, probeTimeoutMs, tcpExchange } from '../../admin/reach.js'
-import type { EvictionStats } from '../../routing/database/node-eviction.js'
+import type { BucketLimitStats, EvictionStats } from '../../routing/database/node-eviction.js'
 import { portsFor } from '../../routing/member/client-ports.js'
 import { idOf } from '../../routing/member/slot-map.js'
 import { authText, type NodeAccess, urlAt } from '../client/node-address.js'
@@ -24,6 +24,7 @@ export interface NodeInspection {
   readonly clockOffsetMs?: number
   /** The size limit, if the node was reached over HTTP and there is one. */
   readonly eviction?: EvictionStats | undefined
+  readonly bucketLimits?: readonly BucketLimitStats[] | undefined
 }
 
 /**
@@ -65,10 +66,11 @@ async function probeHttp(access: NodeAccess, { node, peers }: Member) {
   if (checkup.node !== node || (checkup.peers ?? peers) !== peers)
     throw new Error('a different node answers at this address')
   const [localMs, startMs] = [Date.now(), performance.now()]
-  const { clockMs, eviction } = await request('GET', '/api/v1/status')
+  const { clockMs, eviction, bucketLimits } = await request('GET', '/api/v1/status')
   return {
     checkup,
     eviction,
+    bucketLimits,
     clockOffsetMs: -clockOffsetMs([{ localMs, peerMs: clockMs, roundTripMs: performance.now() - startMs }]),
   }
 }

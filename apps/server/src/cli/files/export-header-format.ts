@@ -4,7 +4,7 @@ import { RecordError } from './line-writes.js'
 
 export type ExportedBucket = Pick<
   BucketResponse,
-  'prefix' | 'kind' | 'n' | 'r' | 'w' | 'rule' | 'siblingsMax' | 'ttlSeconds'
+  'prefix' | 'kind' | 'n' | 'r' | 'w' | 'rule' | 'siblingsMax' | 'ttlSeconds' | 'maxBytes'
 >
 
 export interface ExportedIndex {
@@ -50,10 +50,20 @@ function isPlainDefault({ prefix, rule = 'lww', ttlSeconds = 0, n = 1, r = 1, w 
   return prefix === '' && rule === 'lww' && ttlSeconds === 0 && r === majority && w === majority
 }
 
+/** An export has no size limits. A bucket that differs from the keys around it only by its limit goes with it. */
+function withoutLimits(buckets: readonly ExportedBucket[]): ExportedBucket[] {
+  const isPlain = (bucket: ExportedBucket | undefined): boolean => bucket?.kind !== 'multi-master' && !bucket?.ttlSeconds
+  return buckets.flatMap(({ maxBytes, ...bucket }) => {
+    const others = buckets.filter(({ prefix }) => prefix !== bucket.prefix)
+    return maxBytes !== undefined && isPlain(bucket) && isPlain(bucketAt(others, bucket.prefix)) ? [] : bucket
+  })
+}
+
 /** Returns the header for an export of the keys with `prefix`, or `undefined` if they need none. */
 export function headerOf(layout: DatabaseLayout, prefix = ''): ExportHeader | undefined {
-  const enclosing = bucketAt(layout.buckets, prefix)
-  const buckets = layout.buckets.filter((each) => each === enclosing || each.prefix.startsWith(prefix))
+  const all = withoutLimits(layout.buckets)
+  const enclosing = bucketAt(all, prefix)
+  const buckets = all.filter((each) => each === enclosing || each.prefix.startsWith(prefix))
   const indexes = layout.indexes
     .filter((each) => each.prefix.startsWith(prefix))
     .map(({ name, prefix, paths }) => ({ name, prefix, paths }))
@@ -67,7 +77,7 @@ type Fields = Record<string, (value: unknown) => boolean>
 
 const isText = (value: unknown): boolean => typeof value === 'string'
 const isCount = (value: unknown): boolean => value === undefined || (Number.isInteger(value) && Number(value) > 0)
-const bucketFields: Record<keyof ExportedBucket, Fields[string]> = {
+const bucketFields: Record<Exclude<keyof ExportedBucket, 'maxBytes'>, Fields[string]> = {
   prefix: isText,
   kind: (value) => value === 'strong' || value === 'multi-master',
   n: isCount,

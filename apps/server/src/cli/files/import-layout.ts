@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { databaseOfKey, type IndexStatus } from '@caskade/engine'
 import { waitForIndexBuilds } from '@caskade/engine/internal'
-import { bucketLabel } from '../../keyspace/bucket-table.js'
+import { bucketLabel, needsStrongMessage } from '../../keyspace/bucket-table.js'
 import { percentEncode } from '../../keyspace/percent-bytes.js'
 import { restorableSettings } from '../../routing/buckets/settings-rules.js'
 import type { NodeClient } from '../client/node-client.js'
@@ -29,6 +29,8 @@ export interface LayoutOptions {
   readonly isDryRun: boolean
   /** Whether the node's store keeps keys in order, which indexes need. */
   readonly isOrdered: boolean
+  /** Whether the import closes the database, which then evicts nothing. */
+  readonly closesDatabase?: boolean
   warn(message: string): void
 }
 
@@ -36,6 +38,8 @@ export interface LayoutOptions {
 interface KeyRules {
   readonly prefix: Buffer
   readonly keepsSiblings: boolean
+  /** The bucket, if it is multi-master and so has no collections. */
+  readonly multiMaster: ExportedBucket | undefined
   /** Why no key can be imported. */
   readonly difference: string | undefined
   /** Why a key without an expiry cannot be imported. */
@@ -156,7 +160,12 @@ export class ImportLayout {
         return {
           prefix: Buffer.from(prefix),
           keepsSiblings: bucket?.rule === 'siblings',
-          difference: difference && `${difference}. ${recordsOnly}`,
+          multiMaster: bucket?.kind === 'multi-master' ? bucket : undefined,
+          difference:
+            bucket?.maxBytes === undefined || this.#options.closesDatabase
+              ? difference && `${difference}. ${recordsOnly}`
+              : `the node's ${bucketLabel(bucket)} has a size limit, and could evict keys or parts of a collection ` +
+                'during the import: give it --max-bytes 0 first, and set the limit again afterwards',
           expiryProblem: addsExpiry
             ? `the record has no expiry, but the node's ${bucketLabel(bucket)} would give it one. Import with ` +
               '--records-only to accept that, or to avoid it while that bucket has --ttl-seconds 0'
@@ -166,12 +175,17 @@ export class ImportLayout {
     this.#hasProblems = this.#rules.some(({ difference, expiryProblem }) => difference ?? expiryProblem)
   }
 
-  /** Returns why the destination would not store a record as it is. `key` includes any database prefix. */
-  problemOf(key: Buffer, expires: boolean, hasSiblings = false): string | undefined {
-    if (!(this.#hasProblems || hasSiblings) || this.#options.identity === '' || databaseOfKey(key) !== 0)
+  /**
+   * Returns why the destination would not store a record as it is. `key` includes any database prefix.
+   * `type` is `string`, `siblings` or that of a collection.
+   */
+  problemOf(key: Buffer, expires: boolean, type: string): string | undefined {
+    if ((!this.#hasProblems && type === 'string') || this.#options.identity === '' || databaseOfKey(key) !== 0)
       return undefined
     const rules = this.#rules.find(({ prefix }) => prefix.equals(key.subarray(0, prefix.length)))!
-    if (hasSiblings && !rules.keepsSiblings)
+    if (type !== 'string' && type !== 'siblings' && rules.multiMaster !== undefined)
+      return needsStrongMessage(`a ${type}`, rules.multiMaster)
+    if (type === 'siblings' && !rules.keepsSiblings)
       return (
         'the record has siblings, which its bucket would drop: give the key a bucket with "caskade bucket put PREFIX ' +
         '--kind multi-master --rule siblings", or import only the latest value with --no-siblings'

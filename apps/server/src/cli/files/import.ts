@@ -243,7 +243,7 @@ async function importRecords(
   async function storeChunk(chunk: CollectionChunk, followsSameKey: boolean): Promise<BadLine | undefined> {
     const bad = (cause: string) => ({ line: chunk.line, column: '1', cause })
     if (chunk.isMore && !followsSameKey) return bad('a line with "more" must follow a valid line of the same key')
-    const problem = layout.problemOf(chunk.key, chunk.expiresAt !== 0)
+    const problem = layout.problemOf(chunk.key, chunk.expiresAt !== 0, chunk.type)
     if (problem !== undefined) return bad(problem)
     if (toSkip <= 0) {
       // Finish the pending batches first, because an earlier line may write the same key.
@@ -266,7 +266,7 @@ async function importRecords(
     const write = siblings !== undefined && (siblings.length === 1 || !keepsSiblings) ? latestSiblingOf(read) : read
     const { operation } = write
     const cause =
-      layout.problemOf(operation.key, expires(operation), operation.siblings !== undefined) ?? lost.track(write)
+      layout.problemOf(operation.key, expires(operation), operation.siblings ? 'siblings' : 'string') ?? lost.track(write)
     return cause === undefined ? write : { line: write.line, column: '1', cause }
   }
 
@@ -343,9 +343,13 @@ function interrupted(error: unknown, { name, stamp }: InputText, stored: number 
 }
 
 async function importServer(context: CommandContext): Promise<ExitCode> {
-  using client = await NodeClient.from(context.config)
-  const { valueBytesMax } = await serverInfoOf(context, client)
-  return await (await import('../move-in/import-from.js')).importFrom(context, client, valueBytesMax)
+  const { config } = context
+  using client = await NodeClient.from(config)
+  const { valueBytesMax, identity, isOrdered } = await serverInfoOf(context, client)
+  using failover = new Failover(client, config.number('timeout-ms'), false)
+  const options = { failover, identity, isOrdered, path: undefined, isDryRun: true, warn() {} }
+  const layout = () => ImportLayout.of({ ...options, closesDatabase: config.boolean('follow') })
+  return await (await import('../move-in/import-from.js')).importFrom(context, client, valueBytesMax, layout)
 }
 
 async function importRdbFile(context: CommandContext, text: InputText, destination: Destination): Promise<ExitCode> {

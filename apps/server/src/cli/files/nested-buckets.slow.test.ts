@@ -159,3 +159,21 @@ test.for([
     expect([code, err]).toEqual([1, expect.stringMatching(message)])
   },
 )
+
+test('a dry run names the collections that need a strong bucket, and the import of an RDB file then writes nothing', async () => {
+  const [from, to] = [await emptyCluster(), await nestedCluster()]
+  await from.redis.all('SET text 1', 'HSET user:1 a b', 'RPUSH lock:queue a', 'SELECT 3', 'SADD other a', 'SELECT 0')
+  const directory = await temporaryDirectory()
+  const files = ['all.ndjson', 'all.rdb'].map((name) => join(directory, name))
+  for (const file of files) await from.run(`export ${file} --records-only`)
+  const server = `--from redis://127.0.0.1:${from.server.resp.port}`
+  for (const source of [...files, server]) {
+    const { code, err } = await to.attempt(`import ${source} --dry-run`)
+    expect([code, err.match(/a \w+ needs a strong bucket.*?:/g)], source).toEqual([
+      1,
+      ['a hash needs a strong bucket, but the key is in the multi-master default bucket:'],
+    ])
+  }
+  expect((await to.attempt(`import ${files[1]}`)).err).toContain('user:1')
+  expect(await to.redis.last('DBSIZE')).toBe(':0')
+})

@@ -70,7 +70,7 @@ export async function fetchProtections(client: NodeClient): Promise<SourceConten
       .catch(() => 'unknown')
   }
   const users = await field<{ name: string }[]>('users')
-  const eviction = await field<object>('status', 'eviction')
+  const eviction = (await field<object>('status', 'eviction')) ?? (await field<object>('status', 'bucketLimits'))
   return {
     eviction: eviction !== 'unknown' && eviction,
     history: await field<boolean>('history', 'isOn'),

@@ -4,6 +4,7 @@ import { CommandTable } from '../../redis/commands/command-table.js'
 import type { NodeClient } from '../client/node-client.js'
 import type { CommandContext } from '../command-context.js'
 import { ConnectionError, type ExitCode } from '../exit-code.js'
+import type { ImportLayout } from '../files/import-layout.js'
 import type { RedisConnection } from '../files/redis-connection.js'
 import { RedisLink } from '../files/redis-link.js'
 import { FollowRun } from './follow-run.js'
@@ -91,13 +92,14 @@ async function copyKeys(
   node: RedisConnection | undefined,
   report: ImportReport,
   retrier: Retrier,
+  layout: ImportLayout,
 ): Promise<LoadCounts> {
   const slotsNow = async () => `${await Promise.all(sources.map((source) => source.slots()))}`
   const slots = await slotsNow()
   const files: (RdbFile | undefined)[] = []
   for (const source of sources) files.push(await snapshotOf(retrier.track(new Replica(source)), report))
   const pass = async (verb: string, target: RedisConnection | undefined, rules: LoadRules, scans: boolean) => {
-    const loader = new KeyLoader(target, rules)
+    const loader = new KeyLoader(target, { ...rules, problemOf: layout.problemOf.bind(layout) })
     for (const [i, file] of files.entries())
       if (file !== undefined) await report.withProgress(verb, () => loader.loadFile(file))
       else if (scans) await report.withProgress('scanning', () => scan(sources[i]!, loader, rules))
@@ -120,6 +122,7 @@ export async function importFrom(
   context: CommandContext,
   client: NodeClient,
   valueBytesMax: number,
+  fetchLayout: () => Promise<ImportLayout>,
 ): Promise<ExitCode> {
   const { config } = context
   const follows = (config.boolean('follow') || config.boolean('finish')) && !config.boolean('dry-run')
@@ -130,15 +133,16 @@ export async function importFrom(
     (await RedisSource.all(config.text('from'), config)).map((source) => retrier.track(source))
   if (follows) return new FollowRun({ config, report, retrier, openNode, openSources }).run()
   const counts = await retrier.run(async () => {
+    const layout = await fetchLayout()
     const sources = await openSources()
     if (report.isDryRun) {
       await checkCommands(sources, report)
-      return copyKeys(sources, undefined, report, retrier)
+      return copyKeys(sources, undefined, report, retrier, layout)
     }
     const node = openNode()
     await node.call('SELECT', '0')
     retrier.markConnected()
-    return copyKeys(sources, node, report, retrier)
+    return copyKeys(sources, node, report, retrier, layout)
   })
   return report.end(counts)
 }

@@ -68,7 +68,7 @@ export async function importRdb(
   try {
     const header = context.config.boolean('records-only') ? undefined : headerIn(file)
     if (header !== undefined) await layout.plan(header)
-    const problemOf = (key: Buffer, expires: boolean) => layout.problemOf(key, expires)
+    const problemOf = layout.problemOf.bind(layout)
     const checker = new KeyLoader(undefined, { ...report.rules, problemOf })
     await report.withProgress('checking', () => checker.loadFile(file))
     if (report.isDryRun) return report.end(checker.counts)

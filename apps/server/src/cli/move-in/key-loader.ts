@@ -19,7 +19,7 @@ export interface LoadRules {
    */
   readonly holdsExpiry: boolean
   /** Returns why the node's buckets would not store a key of database 0 as it is. */
-  problemOf?(key: Buffer, expires: boolean): string | undefined
+  problemOf?(key: Buffer, expires: boolean, type: TypeName): string | undefined
   /** Called for each key or write that cannot be imported. It may throw to stop the import. */
   onIncompatible(message: string, isDamaged?: boolean): void
   /** Called for a key that the node rejects although it passed local validation. It may throw to stop the import. */
@@ -163,7 +163,7 @@ export class KeyLoader {
         : `Caskade has only ${databaseCount} databases`
     if (expiresAt !== undefined && expiresAt > expiresAtMax - (holdsExpiry ? holdOffsetMs : 0))
       value.problem ??= 'it expires in more than 140,000 years'
-    if (database === 0) value.problem ??= this.#rules.problemOf?.(key, expiresAt !== undefined)
+    if (database === 0) value.problem ??= this.#rules.problemOf?.(key, expiresAt !== undefined, typeName)
     if (holdsExpiry && isPositionKey(database, key)) value.problem ??= 'the import reserves this key name'
     const hasExpired = this.#hasExpired(entry)
     const expiry = expiresAt === undefined ? undefined : `${Math.max(0, expiresAt) + (holdsExpiry ? holdOffsetMs : 0)}`

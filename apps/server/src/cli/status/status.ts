@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterReport, TaskReport } from '../../admin/cluster-schema.js'
 import { layoutMessages } from '../../admin/redundancy-summary.js'
 import type { TargetReport } from '../../backup/target-state.js'
-import { bytesText, countOf, countText, evictionText, historyText, unpublishedText } from '../../number-text.js'
-import type { EvictionStats } from '../../routing/database/node-eviction.js'
+import { bucketLimitText, bytesText, countOf, countText, evictionText, historyText, unpublishedText } from '../../number-text.js'
+import type { BucketLimitStats, EvictionStats } from '../../routing/database/node-eviction.js'
 import type { NodeHistoryStats } from '../../routing/database/node-history.js'
 import { NodeClient } from '../client/node-client.js'
 import { type Command, type Output, write } from '../command-context.js'
@@ -30,6 +30,7 @@ interface Status {
   backup?: TargetReport
   history?: NodeHistoryStats
   eviction?: EvictionStats
+  bucketLimits?: BucketLimitStats[]
   tasks?: TaskReport[]
   clockMs: number
   /** The node's keys of multi-master buckets. Absent if the cluster has no such bucket. */
@@ -109,6 +110,7 @@ function nodeText(node: Status): string {
     ...(warmupBytesLeft === 0 ? [] : [['warm-up', `${bytesText(warmupBytesLeft)} left to load`]]),
     ...historyRows(node),
     ...(node.eviction === undefined ? [] : [['eviction', evictionText(node.eviction)]]),
+    ...(node.bucketLimits ?? []).map((limit) => ['eviction', bucketLimitText(limit)]),
     ['memory', `${bytesText(node.residentMemoryBytes)}, ${bytesText(node.store.memoryBytes)} of it for the store`],
     ...(node.backup === undefined ? [] : backupRows(node.backup)),
   ])

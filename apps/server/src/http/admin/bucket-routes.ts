@@ -1,11 +1,9 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { decodePathKey } from '../../keyspace/percent-bytes.js'
-import { RequestError } from '../../keyspace/request-error.js'
 import { BucketResponse, BucketSettings } from '../../routing/buckets/bucket-schema.js'
-import type { BucketSettingsWriter } from '../../routing/buckets/bucket-settings.js'
 import { noSuchBucket } from '../../routing/buckets/bucket-settings.js'
-import { checkPrefix, describeBucket } from '../../routing/buckets/settings-rules.js'
-import type { LocalMember } from '../../routing/member/local-member.js'
+import type { LimitedBuckets } from '../../routing/buckets/limited-buckets.js'
+import { checkPrefix } from '../../routing/buckets/settings-rules.js'
 import { Type } from '../../schema-type.js'
 import { readJsonBody } from '../input/json-body.js'
 import { jsonType } from '../kv-context.js'
@@ -27,27 +25,10 @@ const hiddenKeysRule =
   'Searching a multi-master bucket for such keys needs all nodes, and can take minutes.'
 const notFound = 'The bucket does not exist.'
 
-interface BucketRoutesDeps {
-  readonly localMember: Pick<LocalMember, 'buckets'>
-  readonly bucketSettings: Pick<BucketSettingsWriter, 'put' | 'delete'>
-}
-
 const prefixOf = (segment: string): string => checkPrefix(decodePathKey(segment))
 
-/**
- * Registers the routes under `/api/v1/buckets`. `deps` is `undefined` if the node cannot be part of a cluster.
- */
-export function bucketRoutes(deps: BucketRoutesDeps | undefined): FastifyPluginAsyncTypebox {
-  const localMember = deps?.localMember
-  function changes() {
-    if (deps !== undefined) return deps.bucketSettings
-    throw new RequestError(
-      'CASKADE_BAD_REQUEST',
-      'buckets need cluster support, which this node lacks: ' +
-        'start it with --store lsm and a --peer-port that is not in use',
-    )
-  }
-
+/** Registers the routes under `/api/v1/buckets`. */
+export function bucketRoutes(buckets: LimitedBuckets): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.get(
       '/api/v1/buckets',
@@ -63,7 +44,7 @@ export function bucketRoutes(deps: BucketRoutesDeps | undefined): FastifyPluginA
         },
       },
       async (_request, reply) =>
-        reply.type(jsonType).send(JSON.stringify({ buckets: localMember?.buckets?.all.map(describeBucket) ?? [] })),
+        reply.type(jsonType).send(JSON.stringify({ buckets: buckets.all })),
     )
 
     app.get(
@@ -80,9 +61,9 @@ export function bucketRoutes(deps: BucketRoutesDeps | undefined): FastifyPluginA
       },
       async (request, reply) => {
         const prefix = prefixOf(request.params.prefix)
-        const bucket = localMember?.buckets?.named(prefix)
+        const bucket = buckets.named(prefix)
         if (bucket === undefined) throw noSuchBucket(prefix)
-        return reply.type(jsonType).send(JSON.stringify(describeBucket(bucket)))
+        return reply.type(jsonType).send(JSON.stringify(bucket))
       },
     )
 
@@ -95,7 +76,7 @@ export function bucketRoutes(deps: BucketRoutesDeps | undefined): FastifyPluginA
           summary: 'Create a bucket, or change its settings',
           description:
             'A new bucket requires `kind`. Later requests can change `n`, `r`, `w` and `ttlSeconds`, and omitted settings keep ' +
-            `their values. Strong buckets have only \`ttlSeconds\`. ${hiddenKeysRule}`,
+            `their values. Strong buckets have only \`ttlSeconds\` and \`maxBytes\`. ${hiddenKeysRule}`,
           ...itemSchema,
           requestBody: jsonBody(BucketSettings),
           responses: {
@@ -108,8 +89,8 @@ export function bucketRoutes(deps: BucketRoutesDeps | undefined): FastifyPluginA
         const settings = readJsonBody(request, BucketSettings)
         // The search for keys may outlast the connection's idle timeout.
         request.socket.setTimeout(0)
-        const bucket = await changes().put(prefixOf(request.params.prefix), settings)
-        return reply.type(jsonType).send(JSON.stringify(describeBucket(bucket)))
+        const bucket = await buckets.put(prefixOf(request.params.prefix), settings)
+        return reply.type(jsonType).send(JSON.stringify(bucket))
       },
     )
 
@@ -131,7 +112,7 @@ export function bucketRoutes(deps: BucketRoutesDeps | undefined): FastifyPluginA
       },
       async (request, reply) => {
         request.socket.setTimeout(0)
-        await changes().delete(prefixOf(request.params.prefix))
+        await buckets.delete(prefixOf(request.params.prefix))
         return reply.type(jsonType).send('{"success":true}')
       },
     )

@@ -42,6 +42,11 @@ export const NodeStatus = Type.Object(
     backup: Type.Optional(statistics('The state of the continuous backup.')),
     history: Type.Optional(statistics('Statistics of the history.')),
     eviction: Type.Optional(statistics('Statistics of cache eviction.')),
+    bucketLimits: Type.Optional(
+      Type.Array(statistics("A bucket's `prefix`, its `maxBytes`, and its `bytes` at the last count."), {
+        description: 'The size limits of buckets.',
+      }),
+    ),
     tasks: Type.Array(Task, { description: 'The background tasks.' }),
   },
   { title: 'NodeStatus' },

@@ -1,7 +1,9 @@
 import type { FastifyRequest } from 'fastify'
 import { decodePathKey } from '../../keyspace/percent-bytes.js'
 import { type AclCheck, keyPermission, keysOfIndex, keysUnder, valueChecks } from '../../redis/acl-checks.js'
+import { BucketSettings } from '../../routing/buckets/bucket-schema.js'
 import type { Router } from '../../routing/router.js'
+import { readJsonBody } from '../input/json-body.js'
 import { storedKeyCheck } from './caller.js'
 
 export interface RoutePermission {
@@ -30,6 +32,11 @@ const listChecks: RoutePermission['aclChecks'] = (request, router) => [
   ...valueChecks((request.query as { values?: boolean }).values !== false),
 ]
 const indexChecks: RoutePermission['aclChecks'] = (request, router) => [keysOfIndex(router, param(request, 'name'))]
+/** A size limit may delete any key of its bucket. */
+const limitChecks: RoutePermission['aclChecks'] = (request) =>
+  readJsonBody(request, BucketSettings).maxBytes
+    ? [keysUnder(decodePathKey(param(request, 'prefix')), keyPermission.write)]
+    : []
 
 const anyUser: RoutePermission = {}
 const byOperations: RoutePermission = {}
@@ -70,7 +77,7 @@ export const routePermissions: Readonly<Record<string, RoutePermission>> = {
   'DELETE /api/v1/users/:user': { command: 'acl|deluser' },
   'GET /api/v1/buckets': infoAccess,
   'GET /api/v1/buckets/:prefix': infoAccess,
-  'PUT /api/v1/buckets/:prefix': adminAccess,
+  'PUT /api/v1/buckets/:prefix': { ...adminAccess, aclChecks: limitChecks },
   'DELETE /api/v1/buckets/:prefix': adminAccess,
   'POST /api/v1/checkpoint': audited('save'),
   'POST /api/v1/checkup': { command: 'config|get' },

@@ -36,8 +36,17 @@ const ttlSeconds = Type.Optional(
   }),
 )
 
+const maxBytes = Type.Optional(
+  Type.Integer({
+    minimum: 0,
+    maximum: Number.MAX_SAFE_INTEGER,
+    description:
+      "The size of a strong bucket's keys and values above which its least recently used keys are evicted, or 0 for no limit.",
+  }),
+)
+
 export const BucketSettings = Type.Object(
-  { kind: Type.Optional(Kind), ...replicationMembers, ttlSeconds },
+  { kind: Type.Optional(Kind), ...replicationMembers, ttlSeconds, maxBytes },
   { title: 'BucketSettings', additionalProperties: false },
 )
 export type BucketSettings = Static<typeof BucketSettings>
@@ -64,6 +73,7 @@ export const BucketResponse = Type.Object(
     ),
     ...replicationMembers,
     ttlSeconds,
+    maxBytes,
     inForce: Type.Optional(Quorums),
     before: Type.Optional(Quorums),
     warning: Type.Optional(

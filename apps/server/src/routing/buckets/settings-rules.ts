@@ -101,7 +101,7 @@ export function replicationOf(settings: BucketSettings, replicas: number): Bucke
     const name = Object.keys(replicationMembers).find((each) => each in settings)
     if (name === undefined) return undefined
     throw refusal(
-      `${name} applies only to multi-master buckets: the only setting of a strong bucket is its default TTL`,
+      `${name} applies only to multi-master buckets: a strong bucket has only a default TTL and a size limit`,
     )
   }
   if (rule === 'lww' && siblingsMax !== undefined)

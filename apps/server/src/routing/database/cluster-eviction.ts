@@ -1,12 +1,14 @@
 import { byPartition, type PartitionStore, sharedVersionOf } from '@caskade/cluster/internal'
-import { CaskadeError, type EvictionSettings } from '@caskade/engine'
+import { CaskadeError } from '@caskade/engine'
 import {
   areSameSettings,
   type Census,
   type DatabaseEnv,
   deleteVictims,
+  type EvictionLimit,
   type EvictionTarget,
   evictorName,
+  LimitedKeys,
   type TaskRound,
   type Victim,
   type WalkRequest,
@@ -14,6 +16,7 @@ import {
   walk,
   withoutReadTracking,
 } from '@caskade/engine/internal'
+import { isMultiMaster } from '../../keyspace/bucket-table.js'
 import { decodeEvictionStep, encodeEvictionStep } from '../../keyspace/eviction-step.js'
 import { commandKind, decodeVersions, encodeFailure, encodeVersions } from '../../keyspace/forwarded-command-format.js'
 import { loadKeys } from '../../keyspace/key-loading.js'
@@ -23,28 +26,32 @@ import type { LeaderExecutor } from '../strong/leader-executor.js'
 import type { Partitions } from '../strong/partitions.js'
 import { WriteSteps } from './write-steps.js'
 
-export interface EvictingNode extends Pick<WalkScope, 'reads' | 'onGarbage'> {
-  readonly settings: EvictionSettings
-  /**
-   * Size of the entire database in bytes when the evictor last measured it, or `undefined` before the first
-   * measurement.
-   */
+/** A limit that is in force. */
+export interface ActiveLimit {
+  readonly settings: EvictionLimit
+  /** The size of its keys when the evictor last measured it, or `undefined` before the first measurement. */
   bytes: number | undefined
+}
+
+export interface EvictingNode extends Pick<WalkScope, 'reads' | 'onGarbage'> {
+  /** By the prefix of their bucket. That of the whole database has none. */
+  readonly limits: ReadonlyMap<string | undefined, ActiveLimit>
   onEvicted(key: Uint8Array): void
 }
 
 /**
- * Asks a member how many bytes its store has written since startup. The request also informs the member of the database
- * size (`bytes`) that the evictor measured last.
+ * Asks a member how many bytes its store has written since startup. The request also informs the member of the size
+ * (`bytes`) that the evictor of `prefix` measured last.
  */
 interface WritesRequest {
   readonly about: 'eviction-writes'
+  readonly prefix?: string | undefined
   readonly bytes: number | undefined
 }
 
 /**
  * Starts or polls an eviction walk, a leader's scan of its keys for eviction. The first request with a new `id` starts
- * the scan, and aborts the earlier one of the same requesting node (`asker`).
+ * the scan, and aborts the earlier one of the same requesting node (`asker`) and prefix.
  */
 interface RemoteWalkRequest {
   readonly about: 'eviction-walk'
@@ -60,6 +67,12 @@ interface WalkResponse {
   error?: string
 }
 
+interface Walk {
+  readonly id: string
+  readonly response: WalkResponse
+  readonly controller: AbortController
+}
+
 const pollMsMax = 100
 /** Time after which the evictor gives up on an unresponsive leader. */
 const unresponsiveMsMax = 5000
@@ -68,30 +81,28 @@ const unavailable = (message: string) => new RequestError('CASKADE_UNAVAILABLE',
 export interface ClusterEvictionDeps {
   readonly localMember: Pick<
     LocalMember,
-    'node' | 'runtime' | 'partitionCount' | 'partitionOf' | 'livingOthers' | 'peers'
+    'node' | 'runtime' | 'partitionCount' | 'partitionOf' | 'livingOthers' | 'peers' | 'buckets'
   >
   readonly partitions: Pick<Partitions, 'execute'>
   readonly leader: Pick<LeaderExecutor, 'commandHandlers'>
 }
 
 /**
- * Implements `maxmemory` eviction across a cluster. `NodeEviction` creates one instance per member, but only one member
- * runs the `Evictor`. The evictor asks each leader to scan its own keys for eviction (a "walk"), and polls for the
+ * Implements eviction across a cluster. `NodeEviction` creates one instance per member, but only one member
+ * runs the evictors. Each asks each leader to scan its own keys for eviction (a "walk"), and polls for the
  * results.
  *
  * Leaders delete the evicted keys through the replicated log, so all replicas evict the same keys. A leader evicts
  * nothing if its eviction settings differ from those in the request.
  */
-export class ClusterEviction implements EvictionTarget {
+export class ClusterEviction {
   readonly #env: DatabaseEnv
   readonly #deps: ClusterEvictionDeps
   readonly #localMember: ClusterEvictionDeps['localMember']
   readonly #node: EvictingNode
   readonly #steps: WriteSteps
-  readonly #writtenByMember = new Map<number, number>()
-  #writtenBytes = 0
-  /** The latest eviction walk (key scan) that each member has requested from this node. */
-  readonly #walks = new Map<number, { id: string; response: WalkResponse; controller: AbortController }>()
+  /** The latest eviction walk (key scan) that each member has requested from this node, by limit. */
+  readonly #walks = new WeakMap<ActiveLimit, Map<number, Walk>>()
 
   constructor(env: DatabaseEnv, deps: ClusterEvictionDeps, node: EvictingNode) {
     this.#env = env
@@ -102,8 +113,9 @@ export class ClusterEviction implements EvictionTarget {
     deps.leader.commandHandlers.set(commandKind.evictionStep, (store, command) => this.#runStep(store, command))
     deps.localMember.peers.handlers
       .set('eviction-walk', (request: RemoteWalkRequest) => this.#handleWalkRequest(request))
-      .set('eviction-writes', ({ bytes }: WritesRequest) => {
-        node.bytes = bytes
+      .set('eviction-writes', ({ prefix, bytes }: WritesRequest) => {
+        const limit = node.limits.get(prefix)
+        if (limit !== undefined) limit.bytes = bytes
         return env.store.logged!.bytesWritten
       })
   }
@@ -123,25 +135,30 @@ export class ClusterEviction implements EvictionTarget {
   // Methods for the node that runs the evictor (`EvictionTarget`): measuring how much all members have written, and
   // asking the leaders to scan their keys
 
-  async writtenBytes(): Promise<number> {
+  targetFor(limit: ActiveLimit): EvictionTarget {
+    const written = { byMember: new Map<number, number>(), bytes: 0 }
+    return { writtenBytes: () => this.#writtenBytes(limit, written), walk: (order, round) => this.#walk(order, round) }
+  }
+
+  async #writtenBytes(limit: ActiveLimit, written: { byMember: Map<number, number>; bytes: number }): Promise<number> {
     const { node, livingOthers } = this.#localMember
     const replicaCount = node.topology!.rows[0]!.at(-1)!.owners.length
     const add = async (member: number) => {
-      const request: WritesRequest = { about: 'eviction-writes', bytes: this.#node.bytes }
+      const request: WritesRequest = { about: 'eviction-writes', prefix: limit.settings.prefix, bytes: limit.bytes }
       const total = await this.#localMember.peers.callMember<number>(member, request)
       if (total === undefined) return
       // `total` counts the bytes that the member has written since its startup, so a decrease means that it has
       // restarted. How much it wrote between the previous poll and the restart is unknown, so conservatively count
       // `maxmemory` bytes.
-      const added = total - (this.#writtenByMember.get(member) ?? 0)
-      this.#writtenBytes += added < 0 ? this.#node.settings.maxmemory : added / replicaCount
-      this.#writtenByMember.set(member, total)
+      const added = total - (written.byMember.get(member) ?? 0)
+      written.bytes += added < 0 ? limit.settings.maxmemory : added / replicaCount
+      written.byMember.set(member, total)
     }
     await Promise.all([node.member, ...livingOthers].map(add))
-    return this.#writtenBytes
+    return written.bytes
   }
 
-  async walk(order: WalkRequest, round: TaskRound): Promise<(Census | Error)[]> {
+  async #walk(order: WalkRequest, round: TaskRound): Promise<(Census | Error)[]> {
     const { node, runtime } = this.#localMember
     const { rows } = node.topology!
     const id = runtime.uniqueName()
@@ -168,8 +185,21 @@ export class ClusterEviction implements EvictionTarget {
 
   // Leader side: scanning the local keys and deleting the victims
 
-  stopWalks(): void {
-    for (const { controller } of this.#walks.values()) controller.abort()
+  stopWalks(limit: ActiveLimit): void {
+    for (const { controller } of this.#walks.get(limit)?.values() ?? []) controller.abort()
+  }
+
+  /** Returns this node's own limit for a request, unless it differs. */
+  #limitFor(settings: EvictionLimit): ActiveLimit | undefined {
+    const limit = this.#node.limits.get(settings.prefix)
+    return limit !== undefined && areSameSettings(settings, limit.settings) ? limit : undefined
+  }
+
+  /** Whether the topology gives a key to another store, is moving it, or has it in a bucket inside the limited one. */
+  #spares({ prefix }: EvictionLimit, key: Uint8Array): boolean {
+    const bucket = this.#localMember.buckets?.of(key)
+    if (bucket === undefined) return false
+    return isMultiMaster(bucket) || bucket.state !== 'active' || bucket.prefix.length > (prefix?.length ?? Infinity)
   }
 
   /**
@@ -177,13 +207,15 @@ export class ClusterEviction implements EvictionTarget {
    * differ, which lasts until both nodes have the newer settings.
    */
   #handleWalkRequest(request: RemoteWalkRequest): WalkResponse | undefined {
-    const earlier = this.#walks.get(request.asker)
+    const limit = this.#limitFor(request.order.settings)
+    if (limit === undefined) return undefined
+    const walks = this.#walks.getOrInsertComputed(limit, () => new Map())
+    const earlier = walks.get(request.asker)
     if (earlier?.id === request.id) return earlier.response
     earlier?.controller.abort()
-    if (!areSameSettings(request.order.settings, this.#node.settings)) return undefined
     const response: WalkResponse = {}
     const controller = new AbortController()
-    this.#walks.set(request.asker, { id: request.id, response, controller })
+    walks.set(request.asker, { id: request.id, response, controller })
     const run = async (round: TaskRound) => void Object.assign(response, await this.#walkLocally(request, round))
     this.#env.tasks
       .runOnce(evictorName, 'shared', run, controller.signal)
@@ -229,15 +261,20 @@ export class ClusterEviction implements EvictionTarget {
       timeOf: sharedVersionOf,
       victimsPerStep: order.isUrgent ? 8192 : 512,
       has: (key) => ledPartitions.has(partitionOf(key)),
+      spares: (key) => this.#spares(order.settings, key),
       evict: (victims) => this.#steps.run(victims, evictBatch),
     }
     return { census: await walk(this.#env, scope, order, round), ...(error !== undefined && { error }) }
   }
 
   #runStep(store: PartitionStore, command: Uint8Array): Uint8Array {
-    const { settings, victims } = decodeEvictionStep(command)
+    const step = decodeEvictionStep(command)
     const done = encodeVersions([])
-    if (!areSameSettings(settings, this.#node.settings)) return done
+    const settings = this.#limitFor(step.settings)?.settings
+    if (settings === undefined) return done
+    // The buckets may have changed since the scan.
+    const keys = settings.prefix === undefined ? undefined : new LimitedKeys(settings.prefix, settings.nested)
+    const victims = step.victims.filter(({ key }) => keys?.has(key) !== false && !this.#spares(settings, key))
     // If keys must be loaded from disk, this eviction command is postponed and runs again later.
     if (
       store.loader &&

@@ -1,14 +1,15 @@
+import { isDeepStrictEqual } from 'node:util'
 import { type Catalog, type EvictionSettings, hybridTimeOf } from '@caskade/engine'
 import {
-  areSameSettings,
   type DatabaseEnv,
+  type EvictionLimit,
   Evictor,
   evictorName,
   evicts,
   noEviction,
   policyWarning,
+  prefixLimits,
   RecentReads,
-  ranksByUse,
   storeEvictionTarget,
   type TaskHandle,
 } from '@caskade/engine/internal'
@@ -18,7 +19,7 @@ import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
 import type { KeyObserver } from '../request/key-observer.js'
 import { becomingMemberError } from '../request/partition-error.js'
-import { ClusterEviction, type ClusterEvictionDeps, type EvictingNode } from './cluster-eviction.js'
+import { type ActiveLimit, ClusterEviction, type ClusterEvictionDeps, type EvictingNode } from './cluster-eviction.js'
 import { asRequestError } from './node-env.js'
 
 export interface EvictionStats extends EvictionSettings {
@@ -26,6 +27,15 @@ export interface EvictionStats extends EvictionSettings {
   readonly bytes?: number | undefined
   /** The prefixes of the multi-master buckets, whose keys are neither counted nor evicted. Absent if there are none. */
   readonly sparedBuckets?: readonly string[] | undefined
+}
+
+export interface BucketLimitStats {
+  readonly prefix: string
+  readonly maxBytes: number
+  /** Size of the bucket's live keys and values when its evictor last measured it. */
+  readonly bytes?: number | undefined
+  /** Set if the keys are multi-master, for example after a restore, so that the limit has no effect. */
+  readonly isMultiMaster?: true | undefined
 }
 
 type StoredSettings = NonNullable<Catalog['eviction']>
@@ -46,11 +56,11 @@ export interface EvictionHooks {
  * stops the evictors and read tracking when they change. `Router` owns it. `CONFIG SET` calls `set`, and startup calls
  * `applyFlags`.
  *
- * There is one evictor for standalone mode and one for cluster mode, and at most one of them is active.
+ * Each limit has one evictor for standalone mode and one for cluster mode, and at most one of them is active.
  */
 export class NodeEviction implements EvictingNode {
   settings: EvictionSettings = noEviction
-  bytes: number | undefined
+  readonly limits: Map<string | undefined, ActiveLimit & { readonly evictors: Evictor[] }> = new Map()
   /** Number of keys that this node has evicted since startup or the latest CONFIG RESETSTAT. */
   evictedKeys = 0
   readonly reads: RecentReads
@@ -59,7 +69,8 @@ export class NodeEviction implements EvictingNode {
   readonly #localMember: EvictionDeps['localMember'] | undefined
   readonly #hooks: EvictionHooks
   readonly #cluster: ClusterEviction | undefined
-  #evictors: Evictor[] = []
+  /** The settings of all limits, as JSON. */
+  #adopted = ''
   /**
    * The background task that persists the command-line eviction flags as database-wide settings. `undefined` unless
    * flags are waiting to be stored.
@@ -84,6 +95,21 @@ export class NodeEviction implements EvictingNode {
 
   get #isClustered(): boolean {
     return this.#localMember?.isClustered === true
+  }
+
+  /** The size of the whole database when its evictor last measured it. */
+  get bytes(): number | undefined {
+    return this.limits.get(undefined)?.bytes
+  }
+
+  /** The limits of buckets, or `undefined` if there are none. */
+  get bucketStats(): BucketLimitStats[] | undefined {
+    return this.#env.catalog?.bucketLimits?.map(({ prefix, maxBytes }) => ({
+      prefix,
+      maxBytes,
+      bytes: this.limits.get(prefix)?.bytes,
+      isMultiMaster: this.#localMember?.buckets?.multiMasterOf(Buffer.from(prefix)) && true,
+    }))
   }
 
   /** The eviction settings and database size, or `undefined` if `maxmemory` is not set. */
@@ -154,8 +180,14 @@ export class NodeEviction implements EvictingNode {
   }
 
   stop(): void {
-    for (const evictor of this.#evictors.splice(0)) evictor.stop()
-    this.#cluster?.stopWalks()
+    for (const prefix of this.limits.keys()) this.#end(prefix)
+  }
+
+  #end(prefix: string | undefined): void {
+    const limit = this.limits.get(prefix)!
+    for (const evictor of limit.evictors) evictor.stop()
+    this.#cluster?.stopWalks(limit)
+    this.limits.delete(prefix)
   }
 
   async #change(edit: (stored: StoredSettings) => StoredSettings): Promise<void> {
@@ -172,22 +204,29 @@ export class NodeEviction implements EvictingNode {
 
   #adopt(catalog: Catalog | undefined): void {
     const { maxmemory, policy } = catalog?.eviction ?? noEviction
-    const settings = { maxmemory, policy }
-    if (areSameSettings(settings, this.settings)) return
+    const wanted = [{ maxmemory, policy }, ...prefixLimits(catalog?.bucketLimits ?? [])]
+    const text = JSON.stringify(wanted)
+    if (text === this.#adopted) return
+    this.#adopted = text
     const warning = policy === this.settings.policy ? undefined : policyWarning(policy)
     if (warning !== undefined) this.#hooks.onPolicyWarning(warning)
-    this.stop()
-    this.settings = settings
-    this.bytes = undefined
-    if (!evicts(settings)) return void this.reads.stop()
-    if (ranksByUse(policy)) this.reads.start(maxmemory)
-    else this.reads.stop()
+    this.settings = wanted[0]!
+    const active: EvictionLimit[] = wanted.filter(evicts)
+    for (const [prefix, { settings }] of this.limits)
+      if (!active.some((each) => isDeepStrictEqual(each, settings))) this.#end(prefix)
+    this.reads.track(active)
+    for (const settings of active) if (!this.limits.has(settings.prefix)) this.#start(settings)
+  }
+
+  #start(settings: EvictionLimit): void {
+    const limit = { settings, bytes: undefined as number | undefined, evictors: [] as Evictor[] }
+    this.limits.set(settings.prefix, limit)
     const { tasks } = this.#env
     const { reads, onGarbage, onEvicted } = this
     const admit = () => {
       if (this.#isClustered) throw becomingMemberError()
     }
-    const options = { onError: this.#hooks.onError, onCounted: (bytes: number) => (this.bytes = bytes) }
+    const options = { onError: this.#hooks.onError, onCounted: (bytes: number) => (limit.bytes = bytes) }
     // Eviction ranks records by sequence number on a standalone node, and by hybrid logical clock time in a cluster, so
     // each mode needs its own evictor.
     const standalone = storeEvictionTarget(this.#env, { reads, onGarbage, onEvicted, admit })
@@ -195,11 +234,11 @@ export class NodeEviction implements EvictingNode {
     // A restore or import writes a large collection in parts, and would continue one that has been evicted.
     const isOpen = (): boolean => this.#env.catalog?.loading === undefined
     const isAlone = (): boolean => isOpen() && !this.#isClustered
-    this.#evictors = [new Evictor(tasks, settings, standalone, { ...options, isWanted: isAlone })]
+    limit.evictors.push(new Evictor(tasks, settings, standalone, { ...options, isWanted: isAlone }))
     if (cluster === undefined) return
     // Do not evict until this node's command-line eviction flags have been stored as the cluster's settings. The flags
     // may raise `maxmemory`, and the old limit would then evict too many keys.
     const isWanted = () => isOpen() && this.#isClustered && this.#storingFlags === undefined && cluster.runsEvictor
-    this.#evictors.push(new Evictor(tasks, settings, cluster, { ...options, isWanted }))
+    limit.evictors.push(new Evictor(tasks, settings, cluster.targetFor(limit), { ...options, isWanted }))
   }
 }

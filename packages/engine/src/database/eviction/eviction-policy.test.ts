@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../testing/seeded-random.js'
-import { CensusBuilder, idleMsAfter, isWithinCutoff, nextWalk, planEviction } from './eviction-policy.js'
+import { CensusBuilder, idleMsAfter, isWithinCutoff, nextWalk, planEviction, writeShareOf } from './eviction-policy.js'
 
 const limit = 1_000_000
 const times: Record<string, (i: number) => number> = {
@@ -45,4 +45,11 @@ test('reads are ignored only after a large excess has stayed, and only for one c
 test('keys that cannot be evicted are no reason to walk all the time', () => {
   const plan = planEviction([{ bytes: 50 * limit, sparedBytes: 50 * limit, chosenBytes: 0, samples: [] }], limit)
   expect([0, limit, 11 * limit].map((written) => idleMsAfter(plan, written, 1000))).toEqual([100_000, 20_000, 0])
+})
+
+test('only the share of writes that makes a prefix grow starts a round at once', () => {
+  const planOf = (bytes: number) => ({ bytes, chosenBytes: 0, targetBytes: 1000, cutoff: undefined })
+  const shareAfter = (bytes: number) => writeShareOf(planOf(900), planOf(bytes), 1000)
+  expect([800, 900, 950, 2000].map(shareAfter)).toEqual([0, 0, 0.1, 1])
+  expect([0, 0.1, 0.5].map((share) => idleMsAfter(planOf(1000), 1000, 5, share))).toEqual([100, 100, 0])
 })

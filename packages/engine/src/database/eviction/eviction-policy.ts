@@ -1,5 +1,6 @@
 import type { EvictionSettings } from '../../interface/catalog.js'
 import { ranksByUse } from './eviction-settings.js'
+import type { EvictionLimit } from './prefix-limit.js'
 
 /*
  * Decides which keys to evict, and when to measure the database again. A *walk* is one pass over all records. See
@@ -174,7 +175,7 @@ export const excessOf = ({ bytes, targetBytes }: EvictionPlan, writtenBytes = 0)
 
 /** The parameters of one eviction scan (walk) over all records. Nodes exchange them as JSON. */
 export interface WalkRequest {
-  readonly settings: EvictionSettings
+  readonly settings: EvictionLimit
   /** The eviction order. If absent, keys are evicted by LRU. */
   readonly ranking?: Ranking | undefined
   /** Keys ranked at or below this threshold are evicted. If absent, the scan only measures the data. */
@@ -182,6 +183,8 @@ export interface WalkRequest {
   /** If set, LRU ranks consider only writes, not reads. */
   readonly ignoresReads?: boolean | undefined
   readonly isUrgent?: boolean
+  /** See `writeShareOf`. If absent, it is 1. */
+  readonly writeShare?: number | undefined
 }
 
 /**
@@ -208,14 +211,20 @@ export function nextWalk(
 }
 
 /**
+ * Estimates which share of a store's writes makes a prefix grow, as twice its share between two scans. Otherwise a busy
+ * queue would keep the evictor of a quiet cache running.
+ */
+export const writeShareOf = (before: EvictionPlan, after: EvictionPlan, writtenBytes: number): number =>
+  Math.min(Math.max((2 * (after.bytes - before.bytes)) / writtenBytes, 0), 1)
+
+/**
  * Returns how long to wait after an eviction scan that took `walkMs`, in milliseconds. Scans continue even without
  * writes, because keys also expire.
  */
-export function idleMsAfter(plan: EvictionPlan, writtenBytes: number, walkMs: number): number {
+export function idleMsAfter(plan: EvictionPlan, writtenBytes: number, walkMs: number, writeShare = 1): number {
   // The last series of eviction scans ended with the data still well above its target size, so back off.
   if (excessOf(plan) > toleratedExcess) return 4 * walkMs
-  const excess = excessOf(plan, writtenBytes)
-  if (excess > toleratedExcess) return 0
-  if (excess > 0) return 20 * walkMs
+  if (excessOf(plan, writeShare * writtenBytes) > toleratedExcess) return 0
+  if (excessOf(plan, writtenBytes) > 0) return 20 * walkMs
   return Math.max(100 * walkMs, writtenBytes > 0 ? 1000 : 60_000)
 }

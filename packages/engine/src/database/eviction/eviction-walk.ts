@@ -4,8 +4,8 @@ import { hashKey } from '../../bytes/key-hash.js'
 import type { BorrowedRecord, Entry, Store } from '../../interface/store.js'
 import { hiddenSpace } from '../../keys/hidden-key-format.js'
 import { isOfCollection, isPageKey } from '../../keys/spaces.js'
-import { Pause, renewedListing } from '../../store-parts/listing.js'
-import { inSpace } from '../collections/collection-format.js'
+import { listing, Pause, renewedListing, type Steps } from '../../store-parts/listing.js'
+import { decodeHead, inSpace, pagesPrefix } from '../collections/collection-format.js'
 import { restoreKey } from '../collections/collector.js'
 import { isHeadOf } from '../collections/stored-collections.js'
 import type { DatabaseEnv } from '../database-env.js'
@@ -21,6 +21,7 @@ import {
   type WalkRequest,
 } from './eviction-policy.js'
 import { mayEvict } from './eviction-settings.js'
+import { LimitedKeys } from './prefix-limit.js'
 
 /**
  * A key chosen for eviction. `time` is its record's sequence number or version when it was chosen. If the key has been
@@ -43,6 +44,8 @@ export interface WalkScope {
   readonly timeOf: TimeOf
   readonly victimsPerStep: number
   has(key: Uint8Array): boolean
+  /** Whether a client's key, with its pages, is neither counted nor evicted. */
+  spares?(key: Uint8Array): boolean
   /** Runs `deleteVictims` at the leader of the keys. */
   evict(victims: readonly Victim[]): Promise<void> | void
   /**
@@ -69,7 +72,7 @@ const restoreKeyBytes = Buffer.from(restoreKey)
 export async function walk(
   { store, runtime }: Pick<DatabaseEnv, 'store' | 'runtime'>,
   scope: WalkScope,
-  { settings, ranking, cutoff, ignoresReads, isUrgent }: WalkRequest,
+  { settings, ranking, cutoff, ignoresReads, isUrgent, writeShare = 1 }: WalkRequest,
   round: TaskRound,
 ): Promise<Census> {
   const census = new CensusBuilder(settings.maxmemory, () => runtime.random())
@@ -77,11 +80,12 @@ export async function walk(
   const victims: Victim[] = []
   let keyBytes = 0
   let orphansPages = false
-  const visit = (entry: Entry) => {
+  const keys = settings.prefix === undefined ? undefined : new LimitedKeys(settings.prefix, settings.nested)
+  const visit = (entry: Entry, pageBytes = 0) => {
     const owner = isPageKey(entry.key) ? withoutReadTracking(store, () => headOf(store, entry.key)) : entry
-    if (owner === undefined) return
+    if (owner === undefined || keys?.has(owner.key) === false || scope.spares?.(owner.key)) return
     const { key, sequence, expiresAt } = owner
-    const bytes = entry.key.length + entry.value.length
+    const bytes = entry.key.length + entry.value.length + pageBytes
     if (!mayEvict(settings, expiresAt) || compareBytes(key, restoreKeyBytes) === 0) return census.addExempt(bytes)
     const hash = hashKey(key, 0, key.length)
     const time = scope.timeOf({ sequence, stamp: stampOf(owner) })
@@ -106,15 +110,22 @@ export async function walk(
     keyBytes = 0
     orphansPages = false
   }
-  const urgentFrom = isUrgent ? 0 : store.logged!.bytesWritten + urgentExcess * settings.maxmemory
+  /** An ordered store has the keys of a prefix together, and the pages of each collection. */
+  function* steps(): Steps<void> {
+    const ranges = store.capabilities.ordered ? keys?.ranges : undefined
+    const listed = ranges?.map((range) => ({ ...range, purpose: 'listed', database: 0 }) as const)
+    for (const range of listed ?? [{ purpose: 'copied' } as const])
+      for (const step of renewedListing(store, { ...range, sortsAhead: false }))
+        if (step instanceof Pause) yield step
+        else {
+          round.done++
+          if (scope.has(step.key)) visit(step, listed && isOfCollection(step.tag) ? yield* pageBytesOf(store, step) : 0)
+        }
+  }
+  const urgentFrom = isUrgent ? 0 : store.logged!.bytesWritten + (urgentExcess * settings.maxmemory) / writeShare
   round.done = 0
   let stepEndMs = runtime.nowMs() + stepMs
-  for (const step of renewedListing(store, { purpose: 'copied', sortsAhead: false })) {
-    if (!(step instanceof Pause)) {
-      round.done++
-      if (scope.has(step.key)) visit(step)
-      continue
-    }
+  for (const _ of steps()) {
     if (victims.length >= scope.victimsPerStep || keyBytes >= keyBytesPerStep) await evict()
     const pausedAtMs = runtime.nowMs()
     if (pausedAtMs < stepEndMs) continue
@@ -126,6 +137,19 @@ export async function walk(
   }
   if (victims.length > 0) await evict()
   return census.finish()
+}
+
+/** Adds up the size of a collection's pages. */
+function* pageBytesOf(store: Store, { key, value }: Entry): Steps<number> {
+  const { id } = decodeHead(value)
+  if (id === undefined) return 0
+  let bytes = 0
+  for (const step of listing(store, { prefix: Buffer.from(pagesPrefix(key, id)), sortsAhead: false }))
+    if (step instanceof Pause) yield step
+    else bytes += step.key.length + step.value.length
+  // A short listing has no pause, although starting it is as much work as many records.
+  yield new Pause(undefined, 0)
+  return bytes
 }
 
 /**

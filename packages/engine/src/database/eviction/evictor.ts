@@ -1,4 +1,3 @@
-import type { EvictionSettings } from '../../interface/catalog.js'
 import type { DatabaseEnv } from '../database-env.js'
 import { withoutReadTracking } from '../recent-reads.js'
 import type { Task, TaskHandle, TaskRound, Tasks } from '../tasks.js'
@@ -12,8 +11,10 @@ import {
   rankingOf,
   toleratedExcess,
   type WalkRequest,
+  writeShareOf,
 } from './eviction-policy.js'
 import { deleteVictims, type WalkScope, walk } from './eviction-walk.js'
+import type { EvictionLimit } from './prefix-limit.js'
 
 export const evictorName = 'evictor'
 
@@ -32,7 +33,7 @@ const checkIntervalMs = 200
 const retryMs = 1000
 
 /**
- * Background task that keeps a database within its `maxmemory` limit. It decides when a round of eviction is due, and
+ * Background task that keeps a database, or a prefix, within its limit. It decides when a round of eviction is due, and
  * runs the round's full scans (walks) through an `EvictionTarget`: the first scan measures, and later ones evict.
  *
  * Servers and embedded caches create one. Its settings are fixed, so a change of settings requires a new evictor. See
@@ -40,7 +41,7 @@ const retryMs = 1000
  */
 export class Evictor {
   readonly #tasks: Tasks
-  readonly #settings: EvictionSettings
+  readonly #settings: EvictionLimit
   readonly #database: EvictionTarget
   readonly #task: TaskHandle
   readonly #onCounted: ((bytes: number) => void) | undefined
@@ -51,10 +52,12 @@ export class Evictor {
   #last: { plan: EvictionPlan; writtenBytes: number; endedAtMs: number; walkMs: number; records: number } | undefined
   /** If the last eviction run failed, how long it took in milliseconds, up to a cap. Otherwise `undefined`. */
   #failedMs: number | undefined
+  /** See `writeShareOf`. It stays `undefined` without a prefix. */
+  #writeShare: number | undefined
 
   constructor(
     tasks: Tasks,
-    settings: EvictionSettings,
+    settings: EvictionLimit,
     database: EvictionTarget,
     options: Pick<Task, 'isWanted' | 'onError' | 'endsWithProcess'> & { onCounted?(bytes: number): void },
   ) {
@@ -95,7 +98,7 @@ export class Evictor {
     const last = this.#last
     if (last === undefined || this.#failedMs !== undefined) return true
     const written = (await this.#database.writtenBytes()) - last.writtenBytes
-    return this.#tasks.runtime.nowMs() >= last.endedAtMs + idleMsAfter(last.plan, written, last.walkMs)
+    return this.#tasks.runtime.nowMs() >= last.endedAtMs + idleMsAfter(last.plan, written, last.walkMs, this.#writeShare)
   }
 
   /**
@@ -111,13 +114,16 @@ export class Evictor {
       for (let request: WalkRequest | undefined = { settings, ranking }; request !== undefined; await round.pause(0)) {
         const writtenBytes = await this.#database.writtenBytes()
         const beganMs = runtime.nowMs()
-        const results = await this.#database.walk(request, round)
+        const results = await this.#database.walk({ ...request, writeShare: this.#writeShare }, round)
         const endedAtMs = runtime.nowMs()
         // Data whose scan failed goes uncounted. That is safe, because underestimating the size only evicts fewer keys.
         const failure = results.find((result) => Error.isError(result))
         const censuses = results.filter((result): result is Census => !Error.isError(result))
         const plan = planEviction(censuses, settings.maxmemory)
-        const next = nextWalk(request, plan, this.#last?.plan)
+        const last = this.#last
+        const next = nextWalk(request, plan, last?.plan)
+        if (settings.prefix !== undefined && request.cutoff === undefined && last && writtenBytes > last.writtenBytes)
+          this.#writeShare = writeShareOf(last.plan, plan, writtenBytes - last.writtenBytes)
         this.#last = { plan, writtenBytes, endedAtMs, walkMs: endedAtMs - beganMs, records: round.done }
         if (failure === undefined) this.#onCounted?.(plan.bytes)
         else if (request.cutoff !== undefined || next === undefined) throw failure

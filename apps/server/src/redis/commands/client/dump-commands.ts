@@ -157,7 +157,7 @@ export function tryParseJson(json: string): unknown {
   }
 }
 
-async function putBucket({ clusterParts }: Router, prefix: string, json: string): Promise<void> {
+async function putBucket({ clusterParts, buckets }: Router, prefix: string, json: string): Promise<void> {
   if (clusterParts === undefined)
     throw new RangeError(
       'buckets need cluster support, which this node lacks: ' +
@@ -165,8 +165,8 @@ async function putBucket({ clusterParts }: Router, prefix: string, json: string)
     )
   const settings = tryParseJson(json)
   const { Check } = await loadSchemaChecks()
-  if (!Check(BucketSettings, settings))
+  // A limit needs more permissions, and comes with the end of a restore.
+  if (!Check(BucketSettings, settings) || settings.maxBytes !== undefined)
     throw new RangeError('the <json> of CASKADE.BACKUP BUCKET does not contain valid bucket settings')
-  const { localMember, bucketSettings } = clusterParts
-  await bucketSettings.put(prefix, restorableSettings(settings, localMember.node.settings.replicas))
+  await buckets.put(prefix, restorableSettings(settings, clusterParts.localMember.node.settings.replicas))
 }
