@@ -110,6 +110,7 @@ const rows = {
   history: overHttp('history', { keepMs: 3_600_000 }, 'isOn', 'keepMs'),
   users: inRedis('ACL SETUSER reader on >password-of-a-test ~user:* +get', 'ACL LIST'),
   eviction: inRedis('CONFIG SET maxmemory 1gb maxmemory-policy allkeys-lru', 'CONFIG GET maxmemory maxmemory-policy'),
+  bucketLimit: overHttp('buckets/page:', { kind: 'strong', maxBytes: 1e9 }, 'maxBytes'),
   // The record is older than its bucket, and must not get the bucket's expiry.
   strongBucket: all(value('session:1', { value: 1 }), bucket('session:', { kind: 'strong', ttlSeconds: 3600 })),
   multiMaster: all(
@@ -167,6 +168,7 @@ const rowOf = {
     loading: null,
     lastLoadingId: null,
     eviction: 'eviction',
+    bucketLimits: 'bucketLimit',
     buckets: 'strongBucket',
   } satisfies Record<keyof Catalog | CopiedPart, RowName | null>),
 } as Record<string, RowName | null>
@@ -176,6 +178,7 @@ const protections = {
   history: 'history and its settings are left out',
   users: 'users are left out',
   eviction: 'eviction are left out',
+  bucketLimit: 'eviction are left out',
 } satisfies Partial<Record<RowName, string>>
 
 interface Way {
@@ -204,7 +207,7 @@ async function throughTarget(from: string, restore: (target: string) => Promise<
 const throughFile = (format: string, refuses: RowName[] = []): Way => ({
   method: 'export',
   refuses,
-  names: ['history', 'users', 'eviction'],
+  names: ['history', 'users', 'eviction', 'bucketLimit'],
   async copy(from, to) {
     const file = `${newPath()}.${format}`
     const warnings = await withNode(from, (node) =>
