@@ -69,7 +69,7 @@ const overHttp = (path: string, body: object, ...names: string[]): Row => ({
   read: async ({ http }) => picked(await http(path), ...names),
 })
 const value = (key: string, body: object): Row => overHttp(`kv/${key}`, body, 'value', 'encoding', 'expiresAt')
-const bucketSettings = ['kind', 'n', 'r', 'w', 'rule', 'siblingsMax', 'ttlSeconds']
+const bucketSettings = ['kind', 'n', 'r', 'w', 'rule', 'siblingsMax', 'ttlSeconds', 'maxBytes']
 const bucket = (prefix: string, settings: object): Row => overHttp(`buckets/${prefix}`, settings, ...bucketSettings)
 const all = (...parts: Row[]): Row => ({
   async add(access) {
@@ -110,7 +110,7 @@ const rows = {
   history: overHttp('history', { keepMs: 3_600_000 }, 'isOn', 'keepMs'),
   users: inRedis('ACL SETUSER reader on >password-of-a-test ~user:* +get', 'ACL LIST'),
   eviction: inRedis('CONFIG SET maxmemory 1gb maxmemory-policy allkeys-lru', 'CONFIG GET maxmemory maxmemory-policy'),
-  bucketLimit: overHttp('buckets/page:', { kind: 'strong', maxBytes: 1e9 }, 'maxBytes'),
+  bucketLimit: bucket('page:', { kind: 'strong', maxBytes: 1e9 }),
   // The record is older than its bucket, and must not get the bucket's expiry.
   strongBucket: all(value('session:1', { value: 1 }), bucket('session:', { kind: 'strong', ttlSeconds: 3600 })),
   multiMaster: all(

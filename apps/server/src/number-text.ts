@@ -71,7 +71,8 @@ export function bucketLimitText(limit: {
 }): string {
   const name = limit.prefix === '' ? 'the default bucket' : `the bucket ${JSON.stringify(limit.prefix)}`
   const size = bytesText(limit.maxBytes)
-  if (limit.isMultiMaster) return `off: the limit of ${size} has no effect, because the keys of ${name} are multi-master`
+  if (limit.isMultiMaster)
+    return `off: the limit of ${size} has no effect, because the keys of ${name} are multi-master`
   const used = limit.bytes === undefined ? '' : `; ${bytesText(limit.bytes)} at the last count`
   return `on: keys of ${name} are deleted above ${size}${used}`
 }

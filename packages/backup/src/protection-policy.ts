@@ -42,7 +42,10 @@ export function protectionsFor(
   const [protections, users] = usersFor(logins.users, own.hasUsers)
   const takesLimit = !own.hasLimit
   return {
-    protections: { ...protections, ...(takesLimit && { ...(eviction && { eviction }), ...(bucketLimits && { bucketLimits }) }) },
+    protections: {
+      ...protections,
+      ...(takesLimit && { ...(eviction && { eviction }), ...(bucketLimits && { bucketLimits }) }),
+    },
     result: {
       ...(users && { users }),
       ...(logins.hasPassword && !own.hasPassword && { omitsPassword: true }),

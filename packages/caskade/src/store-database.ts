@@ -29,6 +29,7 @@ import {
   Collector,
   checkNoMemberBackup,
   deleteOrphans,
+  type EvictionLimit,
   envOf,
   nextTurn,
   notLoaded,
@@ -38,7 +39,6 @@ import {
   withMembersLater,
   yieldAfter,
   yieldIfDue,
-  type EvictionLimit,
 } from '@caskade/engine/internal'
 import { caches, startEviction } from './cache-limit.js'
 import {

@@ -5,6 +5,7 @@ export { type BucketOptions, originOf } from './coordination/bucket-settings.js'
 export { bucketLosses, withMovesFinished } from './coordination/forced-claim.js'
 export { blockedPartitions, type GiveUp, giveUpRefusal, survivorsOf } from './coordination/give-up-changes.js'
 export { changesStore, type PrefixStep } from './coordination/prefix-changes.js'
+export { topologyLimits } from './coordination/topology-limits.js'
 export { clockOffsetMaxMs, clockOffsetMs } from './health/clock-policy.js'
 export { ClusterClock } from './health/cluster-clock.js'
 export { type UnfitReason, unfitReasons } from './health/verdict-policy.js'
@@ -14,7 +15,6 @@ export type { CatchUpRequest, CatchUpResponse } from './multi-master/convergence
 export { CopyCount, type PartitionWrites } from './multi-master/convergence/copy-count.js'
 export type { ReplicaDifference, ReplicaScrubProgress } from './multi-master/convergence/replica-scrub.js'
 export type * from './multi-master/indexes/index-messages.js'
-export { topologyLimits } from './coordination/topology-limits.js'
 export type { IndexQuorum } from './multi-master/indexes/index-quorum.js'
 export type {
   QuorumScanHost,

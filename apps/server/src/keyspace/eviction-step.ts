@@ -15,7 +15,9 @@ export function encodeEvictionStep({ settings, victims }: EvictionStep): Uint8Ar
   const writer = new ByteWriter()
   writer.u8(commandKind.evictionStep)
   writer.varint(settings.maxmemory)
-  writer.shortBytes(Buffer.from(settings.prefix === undefined ? settings.policy : `${settings.policy} ${settings.prefix}`))
+  writer.shortBytes(
+    Buffer.from(settings.prefix === undefined ? settings.policy : `${settings.policy} ${settings.prefix}`),
+  )
   for (const { key, time } of victims) {
     writer.varint(time)
     writer.shortBytes(key)

@@ -437,7 +437,9 @@ export class RunningNode extends NodeRequests {
           'with an empty data directory, into which "caskade export" and "caskade import" can move the keys',
       )
     if (catalog?.bucketLimits !== undefined)
-      throw refusal('applies only to a new cluster, but this data directory has buckets with size limits. Start without it')
+      throw refusal(
+        'applies only to a new cluster, but this data directory has buckets with size limits. Start without it',
+      )
     const aloneReason = this.#options.staysAlone?.(catalog)
     if (aloneReason !== undefined) throw refusal(`needs this node to run as a one-node cluster, but ${aloneReason}`)
     await this.#beginJournals()

@@ -34,7 +34,10 @@ export function evictionFindings(eviction: EvictionStats | undefined): Finding[]
 }
 
 /** Reports the limits of buckets that have no effect, or that do not protect the other keys. */
-export function* limitFindings(limits: readonly BucketLimitStats[], eviction: EvictionStats | undefined): Generator<Finding> {
+export function* limitFindings(
+  limits: readonly BucketLimitStats[],
+  eviction: EvictionStats | undefined,
+): Generator<Finding> {
   for (const { prefix, isMultiMaster } of limits) {
     if (!isMultiMaster) continue
     const command = `caskade bucket put ${prefix === '' ? '--default' : shellWord(prefix)}`

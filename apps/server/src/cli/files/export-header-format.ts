@@ -52,7 +52,8 @@ function isPlainDefault({ prefix, rule = 'lww', ttlSeconds = 0, n = 1, r = 1, w 
 
 /** An export has no size limits. A bucket that differs from the keys around it only by its limit goes with it. */
 function withoutLimits(buckets: readonly ExportedBucket[]): ExportedBucket[] {
-  const isPlain = (bucket: ExportedBucket | undefined): boolean => bucket?.kind !== 'multi-master' && !bucket?.ttlSeconds
+  const isPlain = (bucket: ExportedBucket | undefined): boolean =>
+    bucket?.kind !== 'multi-master' && !bucket?.ttlSeconds
   return buckets.flatMap(({ maxBytes, ...bucket }) => {
     const others = buckets.filter(({ prefix }) => prefix !== bucket.prefix)
     return maxBytes !== undefined && isPlain(bucket) && isPlain(bucketAt(others, bucket.prefix)) ? [] : bucket

@@ -266,7 +266,8 @@ async function importRecords(
     const write = siblings !== undefined && (siblings.length === 1 || !keepsSiblings) ? latestSiblingOf(read) : read
     const { operation } = write
     const cause =
-      layout.problemOf(operation.key, expires(operation), operation.siblings ? 'siblings' : 'string') ?? lost.track(write)
+      layout.problemOf(operation.key, expires(operation), operation.siblings ? 'siblings' : 'string') ??
+      lost.track(write)
     return cause === undefined ? write : { line: write.line, column: '1', cause }
   }
 

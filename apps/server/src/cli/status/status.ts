@@ -2,7 +2,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterReport, TaskReport } from '../../admin/cluster-schema.js'
 import { layoutMessages } from '../../admin/redundancy-summary.js'
 import type { TargetReport } from '../../backup/target-state.js'
-import { bucketLimitText, bytesText, countOf, countText, evictionText, historyText, unpublishedText } from '../../number-text.js'
+import {
+  bucketLimitText,
+  bytesText,
+  countOf,
+  countText,
+  evictionText,
+  historyText,
+  unpublishedText,
+} from '../../number-text.js'
 import type { BucketLimitStats, EvictionStats } from '../../routing/database/node-eviction.js'
 import type { NodeHistoryStats } from '../../routing/database/node-history.js'
 import { NodeClient } from '../client/node-client.js'

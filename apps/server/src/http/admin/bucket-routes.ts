@@ -43,8 +43,7 @@ export function bucketRoutes(buckets: LimitedBuckets): FastifyPluginAsyncTypebox
           responses: { 200: jsonResult('All buckets.', BucketList) },
         },
       },
-      async (_request, reply) =>
-        reply.type(jsonType).send(JSON.stringify({ buckets: buckets.all })),
+      async (_request, reply) => reply.type(jsonType).send(JSON.stringify({ buckets: buckets.all })),
     )
 
     app.get(

@@ -19,6 +19,7 @@ const untilCount = (clients: Clients, prefix: string, count: number) =>
   expect.poll(() => countOf(clients, prefix), pollOptions).toBe(count)
 const bucketsOf = async ({ http }: Clients) => (await http.ask('GET', '/api/v1/buckets')).body.buckets
 const isClustered = ({ server }: Clients): boolean => server.clusterParts?.localMember.isClustered === true
+const limitsOf = ({ server }: Clients) => server.partitions!.node.topology!.catalog!.value.bucketLimits
 const alone = async (config = {}) => nodeOn(await temporaryDirectory(), config)
 const limited = (prefix: string, maxBytes: number) => ({ prefix, kind: 'strong', state: 'active', maxBytes })
 
@@ -110,7 +111,7 @@ test('a limit is refused where it would have no effect, or could evict other key
   expect((await attempt('doctor')).out.replace(/\s+/g, ' ')).toContain('also evicts the keys outside them')
   await run('bucket del page:')
   await run('bucket del page:pinned:')
-  expect(clients.server.router.env.catalog!.bucketLimits).toBeUndefined()
+  expect(limitsOf(clients)).toBeUndefined()
 })
 
 test('a limit needs the permission to write all keys of its bucket', async () => {
@@ -121,7 +122,9 @@ test('a limit needs the permission to write all keys of its bucket', async () =>
     const body = JSON.stringify({ kind: 'strong', maxBytes })
     return (await fetch(`${http.url}/api/v1/buckets/${prefix}`, { method: 'PUT', headers, body })).status
   }
-  expect([await put('own:', 9), await put('own', 9), await put('', 9), await put('own:', 0)]).toEqual([200, 403, 403, 200])
+  expect([await put('own:', 9), await put('own', 9), await put('', 9), await put('own:', 0)]).toEqual([
+    200, 403, 403, 200,
+  ])
 })
 
 test('the limit holds after the node that ran its evictor has died, and indexes follow the evictions', async () => {
@@ -161,9 +164,7 @@ test('backups keep a limit with the buckets that it spares', async () => {
   expect((await caskade(['restore', path, '--data-dir', ofLocal])).code).toBe(0)
   for (const copy of [server, await nodeOn(ofTarget), await nodeOn(ofLocal)]) {
     expect(await bucketsOf(copy)).toEqual(await bucketsOf(from))
-    expect(copy.server.router.env.catalog!.bucketLimits).toEqual([
-      { prefix: 'page:', maxBytes: 10_000, nested: ['page:pinned:'] },
-    ])
+    expect(limitsOf(copy)).toEqual([{ prefix: 'page:', maxBytes: 10_000, nested: ['page:pinned:'] }])
     await copy.redis.all(...sets('page:', 50, 300))
     await untilCount(copy, 'page:1', 100)
     expect(await countOf(copy, 'page:pinned:')).toBe(200)

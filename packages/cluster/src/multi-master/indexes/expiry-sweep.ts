@@ -68,7 +68,8 @@ export class ExpirySweep {
     if (indexes.all.some(({ sweptMs }) => sweptMs > earliestMs)) indexes.rebuild()
     for (const index of indexes.all) {
       const { entryPrefix } = index.shape
-      if (!isDue(index, earliestMs) || this.#sweeps.some((each) => each.isPass && each.entryPrefix === entryPrefix)) continue
+      if (!isDue(index, earliestMs) || this.#sweeps.some((each) => each.isPass && each.entryPrefix === entryPrefix))
+        continue
       index.firstExpiryMs = Number.POSITIVE_INFINITY
       const gte = bytesOf(entryPrefix)
       const range = { gte, lt: prefixSuccessor(gte)!, reverse: false }

@@ -46,7 +46,9 @@ export class MultiMasterIndexes {
   /** Returns `undefined` if this node has another topology, has removed entries that the request needs, or cannot read its store. */
   handleRequest(request: EntriesRequest | CheckRequest, now: Now): EntriesResponse | CheckResponse | undefined {
     const deps = this.#deps
-    const index = deps.local.indexes.all.find(({ number, bucket }) => number === request.number && bucket === (request.bucket ?? bucket))
+    const index = deps.local.indexes.all.find(
+      ({ number, bucket }) => number === request.number && bucket === (request.bucket ?? bucket),
+    )
     if (index === undefined || request.epoch !== deps.routes.epoch || this.isCheckingDisk(now)) return undefined
     try {
       if (request.about === 'index-check') return checkReplica(deps, index, request)

@@ -249,7 +249,8 @@ describe('the set of indexes', () => {
     const scoped = `i\0${String.fromCharCode(defaultBucket.number)}${plain}`
     expect(Object.fromEntries(prefixesOf(rig.restarted()))).toEqual({ [plain]: 0, [scoped]: 0 })
     const storedUnder = (prefix: string) =>
-      rig.store.peekAll(entriesPartition).filter(({ key }) => Buffer.from(key).toString('latin1').startsWith(prefix)).length
+      rig.store.peekAll(entriesPartition).filter(({ key }) => Buffer.from(key).toString('latin1').startsWith(prefix))
+        .length
     rig.adopt({ protocol, prefixes: [inBucket(defaultBucket)] })
     expect([prefixesOf(rig.local), storedUnder(plain), storedUnder(scoped)]).toEqual([[[scoped, 0]], 0, 2])
     rig.local.rebuild()
@@ -375,11 +376,11 @@ describe('a build', () => {
       [],
     ])
     rig.store.shortage = undefined
-    expect([rig.build().ask({ limit: 0 })!.problem, rig.indexes.build.errors.get(IndexShape.of(byV).entryPrefix), rig.entries]).toEqual([
-      undefined,
-      undefined,
-      ['1 a k'],
-    ])
+    expect([
+      rig.build().ask({ limit: 0 })!.problem,
+      rig.indexes.build.errors.get(IndexShape.of(byV).entryPrefix),
+      rig.entries,
+    ]).toEqual([undefined, undefined, ['1 a k']])
     const empty = new IndexRig()
     empty.store.shortage = 'reserve'
     expect(empty.build().ask()!.unbuilt).toEqual([])

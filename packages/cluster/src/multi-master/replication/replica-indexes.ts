@@ -133,7 +133,11 @@ export class ReplicaIndexes {
       })
     })
     const keyIndexes = ordered.map(
-      (each): LocalIndex => ({ ...unswept, ...stateOf(keyIndexNumber(each.number), each.number), shape: keyIndexShape(each) }),
+      (each): LocalIndex => ({
+        ...unswept,
+        ...stateOf(keyIndexNumber(each.number), each.number),
+        shape: keyIndexShape(each),
+      }),
     )
     this.#setAll([...defined, ...keyIndexes])
     for (const each of this.all) known.delete(nameOf(each))

@@ -98,7 +98,9 @@ export class Evictor {
     const last = this.#last
     if (last === undefined || this.#failedMs !== undefined) return true
     const written = (await this.#database.writtenBytes()) - last.writtenBytes
-    return this.#tasks.runtime.nowMs() >= last.endedAtMs + idleMsAfter(last.plan, written, last.walkMs, this.#writeShare)
+    return (
+      this.#tasks.runtime.nowMs() >= last.endedAtMs + idleMsAfter(last.plan, written, last.walkMs, this.#writeShare)
+    )
   }
 
   /**

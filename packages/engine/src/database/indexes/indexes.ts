@@ -209,9 +209,7 @@ export class Indexes implements StoreIndexes {
 
   explain(name: string, query: IndexQuery = {}): Promise<string | undefined> {
     return explainQuery(this, name, query, () =>
-      this.#throughUpgrade(this.#requireReady(name), (index) =>
-        describeUnindexed(this.#readerOf(index), index),
-      ),
+      this.#throughUpgrade(this.#requireReady(name), (index) => describeUnindexed(this.#readerOf(index), index)),
     )
   }
 

@@ -1,6 +1,12 @@
 import { type CheckRequest, type EntriesRequest, indexesSpanStores, storesOfIndex } from '@caskade/cluster/internal'
 import type { CatalogIndex } from '@caskade/engine'
-import { type DatabaseEnv, type IndexReader, type LeaderlessIndex, type TaskRound, withProgress } from '@caskade/engine/internal'
+import {
+  type DatabaseEnv,
+  type IndexReader,
+  type LeaderlessIndex,
+  type TaskRound,
+  withProgress,
+} from '@caskade/engine/internal'
 import { bucketChangingError } from '../../../keyspace/bucket-table.js'
 import { rangeUnder } from '../../../keyspace/keys.js'
 import { RequestError } from '../../../keyspace/request-error.js'

@@ -22,7 +22,8 @@ export class IndexParts implements LeaderlessIndex {
       all.flatMap(({ nodes }) => nodes),
       ({ node }) => node,
     )
-    const total = (builds: readonly { scanned: number }[]): number => builds.reduce((sum, each) => sum + each.scanned, 0)
+    const total = (builds: readonly { scanned: number }[]): number =>
+      builds.reduce((sum, each) => sum + each.scanned, 0)
     return {
       nodes: Array.from(byNode.values(), (builds) => ({
         ...(builds.find(({ problem }) => problem) ?? builds[0]!),

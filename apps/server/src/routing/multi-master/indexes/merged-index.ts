@@ -1,6 +1,13 @@
 import { mayMissWrites } from '@caskade/cluster/internal'
 import { type CatalogIndex, compareBytes, type Entry, recordKeyOf } from '@caskade/engine'
-import { IndexShape, type IndexReader, type Page, type PageRange, pageBytesMax, pagesOf } from '@caskade/engine/internal'
+import {
+  type IndexReader,
+  IndexShape,
+  type Page,
+  type PageRange,
+  pageBytesMax,
+  pagesOf,
+} from '@caskade/engine/internal'
 import {
   type BucketTable,
   bucketChangingError,
@@ -99,7 +106,9 @@ export class MergedIndex implements IndexReader {
       .sort((a, b) => compare(a.entry.key, b.entry.key))
     const candidates = all.slice(0, range.limit)
     const last = candidates.length < all.length ? candidates.at(-1)!.entry.key : end
-    return range.withRecords ? this.#read(table, candidates, last) : { entries: candidates.map(({ entry }) => entry), last }
+    return range.withRecords
+      ? this.#read(table, candidates, last)
+      : { entries: candidates.map(({ entry }) => entry), last }
   }
 
   /** Reads the multi-master candidates at a quorum, until the page is full. */
@@ -116,7 +125,8 @@ export class MergedIndex implements IndexReader {
     let [bytes, used] = [0, 0]
     for (const [i, candidate] of candidates.entries()) {
       const { key } = candidate.entry
-      if (candidate.store !== undefined && used === results.length) return { entries, last: candidates[i - 1]!.entry.key }
+      if (candidate.store !== undefined && used === results.length)
+        return { entries, last: candidates[i - 1]!.entry.key }
       const entry = candidate.store === undefined ? candidate.entry : entryOf(key, results[used++]!)
       if (entry === undefined) continue
       entries.push(entry)
@@ -161,4 +171,6 @@ const isIn = (table: BucketTable | undefined, store: KeyStore, key: Uint8Array):
   key.length === 0 || table?.multiMasterOf(key)?.multiMaster === store?.multiMaster
 
 const layoutOf = (spans: readonly KeySpan[]): string =>
-  JSON.stringify(spans.flatMap(({ gte, bucket }) => (bucket ? [keyName(gte), bucket.multiMaster, bucket.state, bucket.since] : [])))
+  JSON.stringify(
+    spans.flatMap(({ gte, bucket }) => (bucket ? [keyName(gte), bucket.multiMaster, bucket.state, bucket.since] : [])),
+  )
