@@ -48,7 +48,7 @@ test('a query merges all stores in order, in full pages and in both directions',
 })
 
 test('pages of large values end after about a MiB, and skipped records of each store are found', async () => {
-  const records = recordsOf(12, 'x'.repeat(400_000))
+  const records = recordsOf(12, 'x'.repeat(250_000))
   const long = prefixes.map((prefix, i) => ({
     key: `${prefix}long`,
     value: { n: Array.from({ length: 1001 }, (_, j) => 100 + 4 * j + i) },
@@ -56,7 +56,7 @@ test('pages of large values end after about a MiB, and skipped records of each s
   const clients = await filled([...records, ...long])
   const pages = await pagesOf(clients, 'lt=104')
   expect(pages.flat()).toEqual([...records, ...long].map(({ key }) => key))
-  expect(pages.map(({ length }) => length)).toEqual([3, 3, 3, 3, 4])
+  expect(pages.map(({ length }) => length)).toEqual([5, 5, 6])
   expect((await clients.http.ask('GET', '/api/v1/indexes/by-n')).body.skipped.longArrays).toBe(4)
 })
 
@@ -78,7 +78,8 @@ test('an index is ready only once its strong keys and all its buckets are', asyn
   await expect.poll(status, pollOptions).toMatchObject({ isReady: false, problem: { code: 'CASKADE_DISK_FULL' } })
   expect((await status()).buildingNodes).toHaveLength(1)
   full.mockRestore()
-  expect(await run('index put by-n n').then(() => run('index check by-n'))).toContain('Records: 8. Entries: 8.')
+  await expect.poll(status, pollOptions).toMatchObject({ isReady: true })
+  expect(await run('index check by-n')).toContain('Records: 8. Entries: 8.')
 })
 
 test('a cursor stays valid while the records change their stores', async () => {
@@ -112,7 +113,8 @@ test('a page is read again if a record changes its store meanwhile', async () =>
     await http.set('user:1', { n: 1 })
   }
   using _ = vi.spyOn(BucketIndex.prototype, 'candidates').mockImplementation(async function (this: BucketIndex, range) {
-    await (moving ??= move())
+    moving ??= move()
+    await moving
     return candidates.call(this, range)
   })
   expect(await pagesOf(clients, '')).toEqual([['user:1']])
