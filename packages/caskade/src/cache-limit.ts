@@ -11,6 +11,7 @@ import {
   RecentReads,
   readMemorySize,
   storeEvictionTarget,
+  trackReads,
 } from '@caskade/engine/internal'
 
 /**
@@ -75,7 +76,7 @@ export function startEviction(
 ): () => Promise<unknown> {
   const env = envOf(store, runtime)
   const reads = new RecentReads(store, () => store.logged!.sequence)
-  reads.track(limits)
+  trackReads(reads, limits)
   const warning = policyWarning(limits[0]!.policy)
   if (warning !== undefined) process.emitWarning(warning, { code: 'CASKADE_LFU_RUNS_AS_LRU' })
   const onError = ({ message: reason }: Error) =>

@@ -38,7 +38,7 @@ export type { Census, WalkRequest } from './database/eviction/eviction-policy.js
 export * from './database/eviction/eviction-settings.js'
 export * from './database/eviction/eviction-walk.js'
 export * from './database/eviction/evictor.js'
-export { type EvictionLimit, LimitedKeys, prefixLimits } from './database/eviction/prefix-limit.js'
+export { type EvictionLimit, LimitedKeys, prefixLimits, trackReads } from './database/eviction/prefix-limit.js'
 export {
   ClockJumps,
   coversAheadSpan,

@@ -1,8 +1,7 @@
+import { sameSlices } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import type { Store } from '../interface/store.js'
 import { isHiddenKey } from '../keys/hidden-key-format.js'
-import { ranksByUse } from './eviction/eviction-settings.js'
-import { type EvictionLimit, hasPrefix } from './eviction/prefix-limit.js'
 
 /**
  * Array elements in each set (bucket) of the set-associative table. A set holds four pairs of a key hash and a last
@@ -11,6 +10,9 @@ import { type EvictionLimit, hasPrefix } from './eviction/prefix-limit.js'
 const numbersPerSet = 8
 const setsMin = 1 << 12
 const setsMax = 1 << 20
+
+export const hasPrefix = (source: Uint8Array, start: number, end: number, prefix: Uint8Array): boolean =>
+  end - start >= prefix.length && sameSlices(source, start, start + prefix.length, prefix, 0, prefix.length)
 
 /**
  * Tracks when keys were last read, for LRU eviction. It is a four-way set-associative table of key hashes, in which a
@@ -33,25 +35,22 @@ export class RecentReads {
   }
 
   /**
-   * Tracks the reads that these limits need, or none. Existing entries are kept unless the table has to grow. If all
-   * limits have a prefix, other keys are not tracked, because they would displace theirs.
+   * Starts tracking the store's reads, with a table sized for `limit` bytes of records. Existing entries are kept unless
+   * the table has to grow. With `prefixes`, other keys are not tracked, because they would displace those.
    */
-  track(limits: readonly EvictionLimit[]): void {
-    const ranking = limits.filter(({ policy }) => ranksByUse(policy))
-    if (ranking.length === 0) {
-      this.#store.onRead = undefined
-      this.#table = new Float64Array()
-      return
-    }
-    const isForAll = ranking.some(({ prefix }) => prefix === undefined)
-    this.#prefixes = isForAll ? undefined : ranking.map(({ prefix }) => Buffer.from(prefix!))
-    const limit = ranking.reduce((sum, { maxmemory }) => sum + maxmemory, 0)
+  start(limit: number, prefixes?: readonly Uint8Array[]): void {
+    this.#prefixes = prefixes
     const sets = Math.min(Math.max(2 ** Math.floor(Math.log2(limit / 256)), setsMin), setsMax)
     if (sets * numbersPerSet > this.#table.length) {
       this.#table = new Float64Array(sets * numbersPerSet)
       this.#mask = sets - 1
     }
     this.#store.onRead = this.#recordRead
+  }
+
+  stop(): void {
+    this.#store.onRead = undefined
+    this.#table = new Float64Array()
   }
 
   /** Returns the time at which the key with this hash was last read, or 0 if unknown. */

@@ -12,6 +12,7 @@ import {
   RecentReads,
   storeEvictionTarget,
   type TaskHandle,
+  trackReads,
 } from '@caskade/engine/internal'
 import { strongBucketAdvice } from '../../keyspace/bucket-table.js'
 import { rangeUnder } from '../../keyspace/keys.js'
@@ -214,7 +215,7 @@ export class NodeEviction implements EvictingNode {
     const active: EvictionLimit[] = wanted.filter(evicts)
     for (const [prefix, { settings }] of this.limits)
       if (!active.some((each) => isDeepStrictEqual(each, settings))) this.#end(prefix)
-    this.reads.track(active)
+    trackReads(this.reads, active)
     for (const settings of active) if (!this.limits.has(settings.prefix)) this.#start(settings)
   }
 

@@ -1,6 +1,8 @@
-import { compareBytes, prefixSuccessor, sameSlices } from '../../bytes/bytes.js'
+import { compareBytes, prefixSuccessor } from '../../bytes/bytes.js'
 import type { BucketLimit, EvictionSettings } from '../../interface/catalog.js'
 import { databaseOfKey } from '../../keys/database-key-format.js'
+import { hasPrefix, type RecentReads } from '../recent-reads.js'
+import { ranksByUse } from './eviction-settings.js'
 
 /** The settings of one evictor. With `prefix`, it counts and evicts only those keys of database 0 that have no `nested` prefix. */
 export interface EvictionLimit extends EvictionSettings {
@@ -17,8 +19,14 @@ export const prefixLimits = (limits: readonly BucketLimit[]): EvictionLimit[] =>
       return { maxmemory: maxBytes, policy: 'allkeys-lru', prefix, nested: [...new Set([...nested, ...inner])] }
     })
 
-export const hasPrefix = (source: Uint8Array, start: number, end: number, prefix: Uint8Array): boolean =>
-  end - start >= prefix.length && sameSlices(source, start, start + prefix.length, prefix, 0, prefix.length)
+/** Tracks the reads that these limits need, or none. */
+export function trackReads(reads: RecentReads, limits: readonly EvictionLimit[]): void {
+  const ranking = limits.filter(({ policy }) => ranksByUse(policy))
+  const bytes = ranking.reduce((sum, { maxmemory }) => sum + maxmemory, 0)
+  const prefixes = ranking.flatMap(({ prefix }) => (prefix === undefined ? [] : [Buffer.from(prefix)]))
+  if (ranking.length === 0) reads.stop()
+  else reads.start(bytes, prefixes.length === ranking.length ? prefixes : undefined)
+}
 
 /** The keys of a limit that has a prefix. */
 export class LimitedKeys {
