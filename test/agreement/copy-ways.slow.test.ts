@@ -369,7 +369,8 @@ describe.each(Object.entries(ways))('%s', (_name, { refuses = [], names = [], co
       Object.fromEntries(kept.map((name) => [name, content[name]])),
     )
     const named = warnings.split('\n').filter((line) => line.includes('left out'))
-    expect(named).toEqual(names.map((name) => expect.stringContaining(protections[name])))
+    const expected = new Set(names.map((name) => protections[name]))
+    expect(named).toEqual(Array.from(expected, (text) => expect.stringContaining(text)))
   })
 
   for (const name of refuses)

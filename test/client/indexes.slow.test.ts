@@ -137,7 +137,8 @@ describe.each([1, 3])('%i nodes', (nodes) => {
       /wrong number of arguments for 'caskade.index\|create'/,
     )
     expect(await codeOf('PUT', 'buckets/r:carts:', { kind: 'multi-master' })).toBe('200 ')
-    expect(await db.createIndex('j', { paths: ['n'] })).toBe(true)
+    await db.createIndex('j', { paths: ['n'] })
+    expect(await codeOf('GET', 'indexes/j/records')).toBe('200 ')
   })
 })
 
