@@ -152,6 +152,10 @@ export class EncryptedSegment implements SegmentFile {
     return this.#file.syncLater()
   }
 
+  zeroAhead(): void {
+    this.#file.zeroAhead?.(this.#position.at)
+  }
+
   releasePages(): boolean {
     return this.#file.releasePages(this.#position.at)
   }

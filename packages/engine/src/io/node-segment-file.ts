@@ -11,6 +11,7 @@ import type { Residency, SegmentFile } from './storage.js'
 import { attempt, storageError } from './storage-error.js'
 import { readPastErrors } from './unreadable.js'
 import { isUnsupported } from './unsupported.js'
+import { ZeroingPolicy, zeroedPageBytes } from './zeroing-policy.js'
 
 /** Number of bytes that one `releasePages` call unmaps, which takes about 0.5 ms. */
 const releaseStepBytes = 4 << 20
@@ -199,6 +200,7 @@ class NodeSegmentFile implements SegmentFile {
   #isHuge = false
   #isSynced = false
   #decidedAtMs = performance.now()
+  readonly #zeroing = new ZeroingPolicy()
 
   constructor(
     file: Descriptor,
@@ -319,6 +321,19 @@ class NodeSegmentFile implements SegmentFile {
   async syncLater(): Promise<void> {
     this.#msyncIfNeeded(true)
     await this.#file.syncLater()
+  }
+
+  zeroAhead(end: number): void {
+    const range = this.#zeroing.afterSync(end, this.allocated, performance.now())
+    // On a copy-on-write file system, the usual kind on macOS, every write changes metadata anyway.
+    if (range === undefined || process.platform !== 'linux' || isCopyOnWrite(this.path)) return
+    const zeros = new Uint8Array(zeroedPageBytes)
+    try {
+      // A longer write would get a larger page, which each fsync writes in full.
+      for (let at = range.from; at < range.to; at += zeros.length) this.#file.write(zeros, 0, zeros.length, at)
+    } catch {
+      // No record depends on the zeros. If the disk has failed, the next write or fsync reports that.
+    }
   }
 
   releasePages(end: number): boolean {

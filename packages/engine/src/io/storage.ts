@@ -262,6 +262,11 @@ export interface SegmentFile {
   /** Like `syncLater`, but blocks. */
   sync(): void
   /**
+   * May write zeros into the allocated space from `end` on, which makes later fsyncs cheaper. Call it after an fsync if
+   * the file has nothing after `end`, and will get more. It never throws.
+   */
+  zeroAhead?(end: number): void
+  /**
    * Unmaps the next batch of pages in `bytes[0, end)` of a finished segment. This spreads the cost of closing, which is
    * 0.1 ms per MiB. The bytes remain readable. Returns `false` once the rest can be left to `close`.
    */

@@ -33,6 +33,7 @@ test('all writers that come while a sync runs share the next one', async () => {
     void group.syncTo(sequence)?.then(() => done.push(sequence))
   }
   request()
+  await null
   request()
   request()
   expect(running).toHaveLength(1)
@@ -45,6 +46,25 @@ test('all writers that come while a sync runs share the next one', async () => {
   expect(group.durableSequence).toBe(3)
   expect(group.syncTo(3)).toBeUndefined()
   expect(running).toHaveLength(2)
+})
+
+test('writers that begin together share each sync', async () => {
+  const covered: number[] = []
+  let written = 0
+  const group = new GroupSync(async () => {
+    const sequence = written
+    covered.push(sequence)
+    await new Promise((turn) => setImmediate(turn))
+    return sequence
+  }, 0)
+  const writer = async () => {
+    for (let i = 0; i < 3; i++) await group.syncTo(++written)
+  }
+  await Promise.all(Array.from({ length: 10 }, writer))
+  expect(covered).toEqual([10, 20, 30])
+  void group.syncTo(++written)
+  await group.idle()
+  expect(group.durableSequence).toBe(31)
 })
 
 test('only one sync runs at a time, also if a writer comes just when one ends', async () => {
@@ -75,8 +95,10 @@ test('only one sync runs at a time, also if a writer comes just when one ends', 
 test('after a failed sync, waiting and later writers get its error, and no other sync begins', async () => {
   const { group, running, write, finish, fail } = controlled()
   void group.syncTo(write())
+  await null
   await finish()
   const first = group.syncTo(write())
+  await null
   const second = group.syncTo(write())
   const results = Promise.allSettled([first, second])
   await fail()

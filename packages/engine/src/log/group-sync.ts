@@ -5,7 +5,8 @@ import type { SegmentWriter } from './segment-writer.js'
  * Group commit: concurrent writers share one fsync. Each `LogStore` and record log owns one.
  *
  * An fsync covers all writes made before it began, and at most one runs at a time. Writers that arrive while it runs
- * share the next one. A failed fsync is never retried.
+ * share the next one. It begins in a microtask, so the writers that the last one has woken stay in one group. A failed
+ * fsync is never retried.
  */
 export class GroupSync {
   readonly #sync: () => Promise<number>
@@ -24,10 +25,6 @@ export class GroupSync {
     return this.#durableSequence
   }
 
-  get isRunning(): boolean {
-    return this.#running !== undefined
-  }
-
   /**
    * Returns a promise that resolves once writes up to `sequence` are durable, or `undefined` if they already are. After
    * a failed fsync, the promise always rejects with that error.
@@ -35,15 +32,13 @@ export class GroupSync {
   syncTo(sequence: number): Promise<void> | undefined {
     if (sequence <= this.#durableSequence) return undefined
     if (this.#failed !== undefined) return this.#failed
-    if (this.#next !== undefined) return this.#next
-    if (this.#running === undefined) return this.#begin()
-    this.#next = this.#running.then(() => this.#begin())
+    this.#next ??= (this.#running ?? Promise.resolve()).then(() => this.#begin())
     return this.#next
   }
 
   /** Resolves when no fsync is running or queued. Never rejects. */
   async idle(): Promise<void> {
-    for (let sync = this.#running; sync !== undefined; sync = this.#next ?? this.#running) await sync.catch(() => {})
+    while (this.#next ?? this.#running) await (this.#next ?? this.#running)!.catch(() => {})
   }
 
   #begin(): Promise<void> {

@@ -632,8 +632,6 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   async #syncLog(): Promise<number> {
-    // If called inside an atomic batch, wait until that batch has finished.
-    if (this.log.inAtomic) await null
     const { sequence } = this.log
     try {
       await syncSegments(this.live, [...this.log.sealed, this.log.active], (segment) => this.retain(segment))

@@ -301,5 +301,6 @@ export class SegmentWriter implements SegmentBytes {
     if (this.#replayed) return
     const { start, end } = writeWatermark(this.view, this.bytes, this.salt, this.#watermark)
     this.file.commit(start, end)
+    if (!this.#sealed) this.file.zeroAhead?.(this.#end)
   }
 }
