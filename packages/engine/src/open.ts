@@ -137,6 +137,7 @@ function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions)
     mappedBytes: options.mappedBytes ?? defaultMappedBytes(memoryLimitBytes(), areAddressesScarce()),
     tableMemoryBytes: defaultTableMemoryBytes(memoryLimitBytes(), areAddressesScarce()),
     copiesFilters: !isServer(options),
+    defersIndexes: !isServer(options),
     cacheBytes: sizeForMemory(keys === undefined ? lsmDefaults.cacheBytes : encryptedCacheBytes),
     ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)),
     ...(refusal && { readOnly: true, refusal }),

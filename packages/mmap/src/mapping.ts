@@ -100,6 +100,7 @@ export class Mapping implements Disposable {
   readonly #extent: number
   readonly #isPooled: boolean
   #bytes: Uint8Array | undefined
+  #isClosed = false
 
   /** @internal Call `map` to create a mapping. */
   constructor(
@@ -117,23 +118,36 @@ export class Mapping implements Disposable {
     this.pageRange = { address: base + pageOffset, length }
     this.access = access
     this.#isPooled = range !== undefined
-    this.#bytes = range
-      ? new Uint8Array(range.buffer, base + pageOffset - range.base, length)
-      : new Uint8Array(calls.view(base + pageOffset, length))
+    this.#bytes = range && new Uint8Array(range.buffer, base + pageOffset - range.base, length)
   }
 
   /**
-   * The mapped memory. See `CloseOptions` for what happens to this array when the mapping is closed.
+   * The mapped memory. See `CloseOptions` for what happens to this array when the mapping is closed. V8 counts an
+   * unpooled mapping as memory only from the first use of this property.
    * @throws `EBADF` if the mapping is closed.
    */
   get bytes(): Uint8Array {
-    if (!this.#bytes) throw closedError('bytes')
+    if (this.#isClosed) throw closedError('bytes')
+    this.#bytes ??= new Uint8Array(this.#calls.view(this.pageRange.address, this.length))
     return this.#bytes
+  }
+
+  /**
+   * Fills `target` with the bytes from `start` on. Unlike a use of `bytes`, this makes V8 count only that range.
+   * @throws `EINVAL` if the range is outside the mapping.
+   * @throws `EBADF` if the mapping is closed.
+   */
+  copyTo(target: Uint8Array, start: number): void {
+    const { length } = target
+    if (this.#isClosed) throw closedError('copyTo')
+    checkRange('copyTo', start, length, this.length, 'mapping')
+    if (this.#bytes !== undefined) target.set(this.#bytes.subarray(start, start + length))
+    else if (length > 0) target.set(new Uint8Array(this.#calls.view(this.pageRange.address + start, length)))
   }
 
   /** Whether `close` has been called. */
   get closed(): boolean {
-    return this.#bytes === undefined
+    return this.#isClosed
   }
 
   /**
@@ -171,7 +185,7 @@ export class Mapping implements Disposable {
    * @throws `EBADF` if the mapping is closed.
    */
   populate(start = 0, length = this.length - start): boolean | undefined {
-    if (!this.#bytes) throw closedError('madvise')
+    if (this.#isClosed) throw closedError('madvise')
     return populatePages(this.pageRange, start, length)
   }
 
@@ -196,7 +210,9 @@ export class Mapping implements Disposable {
    * `fs.write` or `zlib.deflate`, uses `bytes` in another thread.
    */
   close(options?: CloseOptions): void {
-    if (!this.#bytes) return
+    if (this.#isClosed) return
+    this.#isClosed = true
+    if (this.#bytes === undefined) return void this.#calls.munmap(this.#base, this.#extent)
     const buffer = this.#bytes.buffer as ArrayBuffer
     this.#bytes = undefined
     // Length 0 means that the buffer was transferred. Another buffer then still points to the memory, so it must not be
@@ -221,7 +237,7 @@ export class Mapping implements Disposable {
   }
 
   #pages(syscall: string, start: number, length: number): [address: number, extent: number] {
-    if (!this.#bytes) throw closedError(syscall)
+    if (this.#isClosed) throw closedError(syscall)
     checkRange(syscall, start, length, this.length, 'mapping')
     const { pageSize } = this.#calls
     const first = this.#base + this.#extent - this.length + start

@@ -8,6 +8,7 @@ import {
   openSync,
   readdirSync,
   readFileSync,
+  readSync,
   rmSync,
   writeFileSync,
 } from 'node:fs'
@@ -176,6 +177,30 @@ describe('map', () => {
     expect(failure(() => mapping.resident(101)).code).toBe('EINVAL')
     closeSync(fd)
   })
+})
+
+test('copyTo reads a mapping before and after its bytes are used, but not after it is closed', () => {
+  const fd = openSync(process.execPath, 'r')
+  const [offset, length] = [5, 1 << 20]
+  const [mapping, unused] = [map(fd, { offset, length }), map(fd, { length })]
+  const expected = Buffer.alloc(16)
+  readSync(fd, expected, 0, 16, offset + length - 16)
+  closeSync(fd)
+  const copy = (start: number, bytes = 16): Buffer => {
+    const target = Buffer.alloc(bytes)
+    mapping.copyTo(target, start)
+    return target
+  }
+  expect([copy(length - 16), copy(length, 0).length]).toEqual([expected, 0])
+  expect(() => copy(length - 15)).toThrow('not within the mapping')
+  expect(mapping.bytes).toBe(mapping.bytes)
+  expect(copy(length - 16)).toEqual(expected)
+  for (const each of [mapping, unused]) {
+    each.close()
+    expect(each.closed).toBe(true)
+    expect(() => each.bytes).toThrow('closed')
+    expect(() => each.copyTo(expected, 0)).toThrow('closed')
+  }
 })
 
 describe('flock', () => {

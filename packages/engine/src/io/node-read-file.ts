@@ -40,7 +40,6 @@ class MappedReadFile implements ReadFile {
   readonly residency: MappedResidency
   readonly #mapping: Mapping
   readonly #listed: OpenFile
-  #bytes: Uint8Array | undefined
   /** One bit for each page that `isReadable` has loaded. */
   readonly #loaded: Uint8Array
 
@@ -51,19 +50,18 @@ class MappedReadFile implements ReadFile {
     this.#listed = { path, size: this.size }
     openFiles.add(this.#listed)
     this.residency = new MappedResidency(path, mapping, () => this.setLoaded(false))
-    this.#bytes = mapping.bytes
     this.#loaded = new Uint8Array(Math.ceil(this.size / pageBytes / 8))
   }
 
   get mapping(): Uint8Array | undefined {
-    return this.#bytes
+    return this.#mapping.closed ? undefined : this.#mapping.bytes
   }
 
   read(target: Uint8Array, start: number, length: number, offset: number): void {
-    if (!this.#bytes) throw new CaskadeError('CASKADE_CLOSED', `cannot read ${this.path}: it is closed`)
+    if (this.#mapping.closed) throw new CaskadeError('CASKADE_CLOSED', `cannot read ${this.path}: it is closed`)
     if (offset + length > this.size) throw endOfFile(this.path, offset, length, this.size)
     checkReadable(this, offset, length)
-    target.set(this.#bytes.subarray(offset, offset + length), start)
+    this.#mapping.copyTo(target.subarray(start, start + length), offset)
   }
 
   async readLater(target: Uint8Array, start: number, length: number, offset: number): Promise<void> {
@@ -95,7 +93,7 @@ class MappedReadFile implements ReadFile {
     const end = Math.min(offset + length, this.size)
     let page = this.#firstUnloaded(offset, end)
     const start = page * pageBytes
-    if (start >= end || this.#bytes === undefined) return true
+    if (start >= end || this.#mapping.closed) return true
     if (!(this.#mapping.populate(start, end - start) ?? this.#isReadableByCall(start, end - start))) return false
     for (; page * pageBytes < end; page++) this.#loaded[page >>> 3]! |= 1 << (page & 7)
     return true
@@ -128,7 +126,6 @@ class MappedReadFile implements ReadFile {
   }
 
   close(): void {
-    this.#bytes = undefined
     openFiles.delete(this.#listed)
     unmap(this.#mapping)
   }

@@ -194,7 +194,7 @@ export interface ReadFile extends Disposable {
   /**
    * The file's contents if it is mapped. Valid until `close`, and never exposed outside the engine. Its `buffer` may be
    * shared with other files, so respect `byteOffset`, and never post a view of it to a thread, which would copy all
-   * those files.
+   * those files. Its first use counts towards V8's next full garbage collection, which a use of `pages` does not.
    */
   readonly mapping: Uint8Array | undefined
   /** Copies `length` bytes from file offset `offset` to `target[start]`. Throws if the file is too short. */

@@ -1,7 +1,6 @@
 import type { Storage } from '../io/storage.js'
 import type { BlockCache } from './table/block-cache.js'
-import type { BuiltIndex } from './table/block-index.js'
-import { TableReader } from './table/table-reader.js'
+import { TableReader, type TableReaderOptions } from './table/table-reader.js'
 
 /** Error message for a table whose digest (a checksum over its contents) differs from the digest in the manifest. */
 export const digestMismatchMessage =
@@ -15,11 +14,11 @@ export function openTable(
   cache: BlockCache,
   sequenceShift = 0,
   mapped = true,
-  built?: BuiltIndex,
+  options?: TableReaderOptions,
 ): TableReader {
   const file = storage.open(path, mapped)
   try {
-    return TableReader.open(file, number, cache, sequenceShift, built)
+    return TableReader.open(file, number, cache, sequenceShift, options)
   } catch (error) {
     file.close()
     throw error

@@ -10,7 +10,7 @@ import { MappingBudget } from './mapping-budget.js'
 import { digestMismatchMessage, openTable } from './open-table.js'
 import { BlockCache } from './table/block-cache.js'
 import type { BuiltIndex } from './table/block-index.js'
-import type { TableReader } from './table/table-reader.js'
+import type { TableReader, TableReaderOptions } from './table/table-reader.js'
 import { LiveTable } from './version/live-table.js'
 import { levelCount } from './version/version.js'
 
@@ -31,6 +31,8 @@ export interface TableOpenerOptions {
    * its memory without such copies.
    */
   copiesFilters?: boolean
+  /** Whether the index of a mapped table is decoded at its first read. A server's requests must not wait for that. */
+  defersIndexes?: boolean
 }
 
 /** Opens the tables of one store, and owns the block cache and mapping budget that they share. */
@@ -41,7 +43,7 @@ export class TableOpener {
   readonly memoryBytes: number
   readonly #storage: Storage
   readonly #directory: string
-  readonly #copiesFilters: boolean
+  readonly #readerOptions: TableReaderOptions
   readonly #coldKeys: OpenOptions['coldKeys']
 
   constructor(storage: Storage, directory: string, options: TableOpenerOptions) {
@@ -50,7 +52,7 @@ export class TableOpener {
     this.cache = new BlockCache(options.cacheBytes)
     this.mapping = new MappingBudget(options.mappedBytes, options.memoryGroup)
     this.memoryBytes = options.tableMemoryBytes || Infinity
-    this.#copiesFilters = options.copiesFilters === true
+    this.#readerOptions = { copiesFilter: options.copiesFilters === true, defersIndex: options.defersIndexes === true }
     // Without `tableMemoryBytes`, addresses may be scarce, so that every mapping must count.
     this.#coldKeys = options.tableMemoryBytes === 0 ? undefined : options.coldKeys
   }
@@ -103,14 +105,14 @@ export class TableOpener {
 
   openAs(meta: TableMeta, mapped: boolean, index?: BuiltIndex): TableReader {
     const path = tablePath(this.#directory, meta.number)
-    const reader = openTable(this.#storage, path, meta.number, this.cache, meta.sequenceShift, mapped, index)
+    const options = { ...this.#readerOptions, built: index }
+    const reader = openTable(this.#storage, path, meta.number, this.cache, meta.sequenceShift, mapped, options)
     if (reader.summary.digest !== meta.digest) {
       reader.close()
       throw new CorruptionError(path, 0, digestMismatchMessage)
     }
     if (meta.checked) reader.markVerified()
-    if (this.#copiesFilters) reader.copyFilter()
-    if (!reader.mapped) reader.contents.blocks.setRandom(true)
+    if (!reader.mapped) reader.setRandom(true)
     return reader
   }
 }

@@ -322,7 +322,7 @@ export class VersionSet {
     if (this.exceedsMemory !== before) this.onExceedsMemoryChange?.()
     const isRandom = this.exceedsMemory || this.#version.anyUnmapped
     for (const { reader } of isRandom === this.#isRandom ? added : this.#version.tables())
-      if (reader.mapped) reader.contents.blocks.setRandom(isRandom)
+      if (reader.mapped) reader.setRandom(isRandom)
     this.#isRandom = isRandom
   }
 

@@ -152,11 +152,6 @@ export class BlockIndex {
     )
   }
 
-  /** Size of the index section, which stays in memory. */
-  get sectionBytes(): number {
-    return this.#bytes.length
-  }
-
   /** Memory in use, heap and off-heap, without the index section. */
   get memoryBytes(): number {
     return this.entries.byteLength + this.#layers.byteLength + 8 * this.blocks

@@ -121,7 +121,7 @@ export class TableBlocks {
     this.#unverifiedCount = index.blocks
     this.#checksum = new PartChecksum(fileNumber)
     this.#cache = cache
-    this.#cached = cache.file(fileNumber, index.blocks)
+    this.#cached = file.mapping === undefined ? cache.file(fileNumber, index.blocks) : new Int32Array(0)
     this.#mapping = file.mapping
     this.#mappingView = file.mapping && viewOf(file.mapping)
   }
@@ -306,10 +306,6 @@ export class TableBlocks {
 
   get isWarming(): boolean {
     return this.#isWarming
-  }
-
-  get mapped(): boolean {
-    return this.#mapping !== undefined
   }
 
   /**

@@ -29,6 +29,18 @@ import { ValueDecoder } from './value-decoder.js'
 
 const scratchRecord = new RecordView()
 
+export interface TableReaderOptions {
+  /** An index from an earlier reader's `builtIndex`. */
+  readonly built?: BuiltIndex | undefined
+  /**
+   * Whether a mapped table's index is decoded, and its mapping given to V8, only at the first read. All checksums are
+   * verified at once anyway.
+   */
+  readonly defersIndex?: boolean
+  /** Whether a mapped table's Bloom filter is copied to the process's own memory, which the system cannot evict. */
+  readonly copiesFilter?: boolean
+}
+
 /**
  * An open table, which serves point reads and creates cursors. The LSM store keeps one per live table, and background
  * jobs open their own.
@@ -40,32 +52,36 @@ export class TableReader {
   readonly fileNumber: number
   /** Batched reads without a hash index, which `LookupMemory` counts. */
   unindexedReads = 0
-  /** The file's mapping and a view of it, if it is mapped. */
-  readonly mapping: Uint8Array | undefined
-  readonly view: DataView | undefined
+  readonly mapped: boolean
+  /** The file's mapping and a view of it, once the index of a mapped table is decoded. */
+  mapping: Uint8Array | undefined
+  view: DataView | undefined
   readonly #file: ReadFile
-  #sections: TableSections
-  #filter: Uint8Array
+  readonly #sections: TableSections
+  readonly #filter: Uint8Array
   /**
    * Number of Bloom filter bits that a lookup tests. 0 disables the filter, because the table has none or it is
    * corrupt.
    */
   #filterProbes: number
-  #filterChecksums: FilterChecksums | undefined
+  readonly #filterChecksums: FilterChecksums | undefined
   readonly #baseStamp: number
   /**
    * An offset that is added to every stored sequence, because an ingested table is written before its sequence is
    * known.
    */
   #sequenceShift: number
-  readonly #built: BuiltIndex
-  readonly #index: BlockIndex
-  readonly #blocks: TableBlocks
-  #contents: TableContents
+  readonly #cache: BlockCache
+  // The next five are set by `#decodeIndex`.
+  #built: BuiltIndex | undefined
+  #index: BlockIndex | undefined
+  #blocks: TableBlocks | undefined
+  /** Whether the versions of any key span a block boundary. */
+  #anyContinues = false
+  #contents: TableContents | undefined
+  #isRandom = false
   readonly #blockRef = newBlockRef()
   #decoder: ValueDecoder | undefined
-  /** Whether the versions of any key span a block boundary. */
-  readonly #anyContinues: boolean
   /**
    * Whether the table is closed. Every read checks this, because once the file has been unmapped, its Bloom filter
    * would silently report every key as absent.
@@ -79,17 +95,16 @@ export class TableReader {
 
   /**
    * Opens a table, verifying everything but its data blocks, which are verified when they are read. If it throws
-   * `CorruptionError` or `NewerFormatError`, the caller must close the file. `built` is an optional index from an
-   * earlier reader's `builtIndex`.
+   * `CorruptionError` or `NewerFormatError`, the caller must close the file.
    */
   static open(
     file: ReadFile,
     fileNumber: number,
     cache: BlockCache,
     sequenceShift = 0,
-    built?: BuiltIndex,
+    options: TableReaderOptions = {},
   ): TableReader {
-    return new TableReader(file, fileNumber, cache, sequenceShift, built)
+    return new TableReader(file, fileNumber, cache, sequenceShift, options)
   }
 
   private constructor(
@@ -97,24 +112,39 @@ export class TableReader {
     fileNumber: number,
     cache: BlockCache,
     sequenceShift: number,
-    built: BuiltIndex | undefined,
+    { built, defersIndex = false, copiesFilter = false }: TableReaderOptions,
   ) {
     this.#file = file
-    this.mapping = file.mapping
-    this.view = file.mapping && viewOf(file.mapping)
+    this.mapped = (file.pages ?? file.mapping) !== undefined
     this.#sequenceShift = sequenceShift
     this.fileNumber = fileNumber
-    const sections = readSections(file, fileNumber)
+    this.#cache = cache
+    const sections = readSections(file, fileNumber, copiesFilter)
+    if (this.mapped && copiesFilter) file.advise(sections.filterOffset, sections.filter.length, 'dont-need')
+    else if (this.mapped) this.#filterChecksums = new FilterChecksums(sections.filter)
     this.#sections = sections
     this.#filter = sections.filter
     this.#filterProbes = sections.properties.filterProbes
-    this.#filterChecksums = file.mapping && new FilterChecksums(sections.filter)
     this.#baseStamp = sections.properties.baseStamp
-    this.#built = built ?? buildIndex(indexColumns(file.path, sections))
-    this.#index = new BlockIndex(sections.index, this.#built)
-    this.#anyContinues = this.#index.anyContinues
-    this.#blocks = new TableBlocks(file, fileNumber, this.#index, cache)
-    this.#contents = { blocks: this.#blocks, index: this.#index, sections, sequenceShift }
+    this.#built = built
+    if (!defersIndex || !this.mapped || built !== undefined) this.#decodeIndex()
+  }
+
+  /** Throws `CorruptionError` if the index contradicts the other sections. */
+  #decodeIndex(): TableContents {
+    if (this.#closed) throw this.#closedError()
+    const sections = this.#sections
+    this.#built ??= buildIndex(indexColumns(this.#file.path, sections))
+    const index = new BlockIndex(sections.index, this.#built)
+    const blocks = new TableBlocks(this.#file, this.fileNumber, index, this.#cache)
+    if (this.#isRandom) blocks.setRandom(true)
+    this.mapping = this.#file.mapping
+    this.view = this.mapping && viewOf(this.mapping)
+    this.#index = index
+    this.#blocks = blocks
+    this.#anyContinues = index.anyContinues
+    this.#contents = { blocks, index, sections, sequenceShift: this.#sequenceShift }
+    return this.#contents
   }
 
   /**
@@ -123,21 +153,13 @@ export class TableReader {
    */
   shiftSequences(sequenceShift: number): void {
     this.#sequenceShift = sequenceShift
-    this.#contents = { blocks: this.#blocks, index: this.#index, sections: this.#sections, sequenceShift }
+    this.#contents &&= { ...this.#contents, sequenceShift }
   }
 
-  /**
-   * Moves the Bloom filter of a mapped table into the process's own memory, from which the system cannot evict it. Call
-   * it before the first read.
-   */
-  copyFilter(): void {
-    if (!this.mapped) return
-    const { filter, filterOffset } = this.#sections
-    this.#filter = new Uint8Array(filter)
-    this.#filterChecksums = undefined
-    this.#sections = { ...this.#sections, filter: this.#filter }
-    this.shiftSequences(this.#sequenceShift)
-    this.#file.advise(filterOffset, filter.length, 'dont-need')
+  /** See `TableBlocks.setRandom`. */
+  setRandom(isRandom: boolean): void {
+    this.#isRandom = isRandom
+    this.#blocks?.setRandom(isRandom)
   }
 
   get summary(): TableSummary {
@@ -160,15 +182,19 @@ export class TableReader {
   }
 
   get index(): BlockIndex {
-    return this.#index
+    return this.#index ?? this.#decodeIndex().index
+  }
+
+  get blocks(): TableBlocks {
+    return this.#blocks ?? this.#decodeIndex().blocks
   }
 
   get hashIndex(): HashIndex | undefined {
-    return this.#blocks.hashIndex
+    return this.#blocks?.hashIndex
   }
 
   set hashIndex(index: HashIndex | undefined) {
-    this.#blocks.hashIndex = index
+    this.blocks.hashIndex = index
   }
 
   /**
@@ -184,10 +210,10 @@ export class TableReader {
     isMemoryShort: boolean,
   ): Promise<void> | boolean {
     if (!this.mayContain(hash)) return false
-    const block = this.#index.locate(source, start, end)
-    const loading = this.#blocks.load(block, loads, isMemoryShort)
+    const block = this.index.locate(source, start, end)
+    const loading = this.blocks.load(block, loads, isMemoryShort)
     if (loading !== undefined) return loading
-    this.#blocks.read(block, this.#blockRef, true)
+    this.blocks.read(block, this.#blockRef, true)
     return this.findInBlock(this.#blockRef, hash, source, start, end, Infinity, scratchRecord) >= 0
   }
 
@@ -196,7 +222,7 @@ export class TableReader {
    * `TableBlocks.peek`.
    */
   peek(block: number, blockRef: BlockRef): boolean {
-    return this.#blocks.peek(block, blockRef)
+    return this.blocks.peek(block, blockRef)
   }
 
   /**
@@ -204,11 +230,7 @@ export class TableReader {
    * read by this process.
    */
   get anyCold(): boolean {
-    return this.#blocks.anyCold
-  }
-
-  get mapped(): boolean {
-    return this.#blocks.mapped
+    return this.#blocks === undefined || this.#blocks.anyCold
   }
 
   /**
@@ -245,12 +267,12 @@ export class TableReader {
   ): boolean {
     if (this.#closed) throw this.#closedError()
     const block = this.#locate(source, start, end)
-    if (!this.#blocks.peek(block, this.#blockRef) && !this.mayContain(hash)) return false
+    if (!this.blocks.peek(block, this.#blockRef) && !this.mayContain(hash)) return false
     return this.#findFrom(block, hash, source, start, end, sequenceMax, target)
   }
 
   #locate(source: Uint8Array, start: number, end: number): number {
-    const index = this.#index
+    const index = this.index
     const group = index.groupOf(source, start, end)
     this.#touched ^= index.touch(group) & 0xff
     return index.locate(source, start, end, group)
@@ -268,13 +290,12 @@ export class TableReader {
     let block = first
     const blockRef = this.#blockRef
     do {
-      this.#blocks.read(block, blockRef, reads.arePlain)
+      this.blocks.read(block, blockRef, reads.arePlain)
       const size = this.findInBlock(blockRef, hash, source, start, end, sequenceMax, target)
-      if (size > 0 && !this.decoder.decompressRecord(target, blockRef.view, size))
-        throw this.#blocks.damagedValue(block)
+      if (size > 0 && !this.decoder.decompressRecord(target, blockRef.view, size)) throw this.blocks.damagedValue(block)
       if (size >= 0) return true
       block++
-    } while (this.#anyContinues && this.#index.continuesWith(block, source, start, end))
+    } while (this.#anyContinues && this.index.continuesWith(block, source, start, end))
     return false
   }
 
@@ -341,7 +362,7 @@ export class TableReader {
   /** The parts of the table that cursors use. Throws if the table is closed. */
   get contents(): TableContents {
     if (this.#closed) throw this.#closedError()
-    return this.#contents
+    return this.#contents ?? this.#decodeIndex()
   }
 
   /**
@@ -357,14 +378,14 @@ export class TableReader {
       (upper !== undefined && compareBytes(upper, smallestKey) <= 0)
     )
       return 0
-    const start = fromStart ? 0 : this.#index.approximateOffset(lower)
-    const end = toEnd ? this.#file.size : this.#index.approximateOffset(upper)
+    const start = fromStart ? 0 : this.index.approximateOffset(lower)
+    const end = toEnd ? this.#file.size : this.index.approximateOffset(upper)
     return Math.max(end - start, 0)
   }
 
   /** Reads every block, verifying those that are not yet verified. Throws `CorruptionError`. */
   check(): void {
-    for (let block = 0; block < this.#index.blocks; block++) this.#blocks.read(block, this.#blockRef, true)
+    for (let block = 0; block < this.index.blocks; block++) this.blocks.read(block, this.#blockRef, true)
   }
 
   /**
@@ -372,7 +393,7 @@ export class TableReader {
    * another reader has verified the blocks since the file was written.
    */
   markVerified(): void {
-    this.#blocks.markVerified()
+    this.blocks.markVerified()
   }
 
   /**
@@ -383,12 +404,12 @@ export class TableReader {
     // The index also records which blocks are verified. Clear those flags, so that they do not carry over to the next
     // reader.
     this.distrust()
-    return this.#built
+    return this.#built!
   }
 
   /** Makes the next read of each block verify it again. */
   distrust(): void {
-    this.#blocks.distrust()
+    this.#blocks?.distrust()
   }
 
   /**
@@ -396,20 +417,20 @@ export class TableReader {
    * `CorruptionError`.
    */
   verify(): { records: number; bytes: number } {
-    return verifyTable(this.#file, this.fileNumber, this.#index, this.#blocks)
+    return verifyTable(this.#file, this.fileNumber, this.index, this.blocks)
   }
 
   /** Memory used, in bytes, excluding the mapping, the hash index and the block cache. */
   get memoryBytes(): number {
-    const { dictionary, filter } = this.#sections
-    const copied = dictionary.length + this.#index.sectionBytes + (this.#filterChecksums?.byteLength ?? filter.length)
-    return this.#index.memoryBytes + copied + (this.#decoder?.bytes.length ?? 0)
+    const { dictionary, filter, index } = this.#sections
+    const copied = dictionary.length + index.length + (this.#filterChecksums?.byteLength ?? filter.length)
+    return (this.#index?.memoryBytes ?? 0) + copied + (this.#decoder?.bytes.length ?? 0)
   }
 
   /** Closes the file. Its blocks stay cached until they are evicted or `BlockCache.drop` is called. */
   close(): void {
     this.#closed = true
-    this.hashIndex = undefined
+    if (this.#blocks !== undefined) this.hashIndex = undefined
     this.#file.close()
   }
 

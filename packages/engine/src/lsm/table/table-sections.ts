@@ -25,7 +25,7 @@ import {
 const noBytes = new Uint8Array(0)
 
 /**
- * Everything in a table except its data blocks. In a mapped file, `filter` is a view of the mapping, which is valid
+ * Everything in a table except its data blocks. In a mapped file, `filter` may be a view of the mapping, which is valid
  * until `close`. The other fields are copies, so later corruption of the file cannot affect them.
  */
 export interface TableSections {
@@ -39,13 +39,16 @@ export interface TableSections {
   indexOffset: number
 }
 
-/** Reads and verifies all sections. Checks each length against the file's size before it allocates memory. */
-export function readSections(file: ReadFile, fileNumber: number): TableSections {
+/**
+ * Reads and verifies all sections. Checks each length against the file's size before it allocates memory. With
+ * `copiesFilter`, it does not use `file.mapping`.
+ */
+export function readSections(file: ReadFile, fileNumber: number, copiesFilter = false): TableSections {
   if (file.size < headerBytes + footerBytes) {
     throw new CorruptionError(file.path, 0, `${file.size} bytes are too few for a table: was it truncated?`)
   }
-  checkHeader(readPart(file, 0, headerBytes), fileNumber, file.path)
-  const footerPart = readPart(file, file.size - footerBytes, footerBytes)
+  checkHeader(copyPart(file, 0, headerBytes), fileNumber, file.path)
+  const footerPart = copyPart(file, file.size - footerBytes, footerBytes)
   const footer = decodeFooter(footerPart, fileNumber, file.size, file.path)
   const checksum = new PartChecksum(fileNumber)
   const properties = decodeProperties(
@@ -55,7 +58,7 @@ export function readSections(file: ReadFile, fileNumber: number): TableSections 
   if (properties === undefined || blocksStart(properties.dictionaryBytes) > footer.filter.offset) {
     throw new CorruptionError(file.path, footer.properties.offset, "the table's properties section is malformed")
   }
-  const filter = readSection(file, footer.filter, partFilter, checksum, 'filter')
+  const filter = readSection(file, footer.filter, partFilter, checksum, 'filter', copiesFilter ? copyPart : readPart)
   if (filter.length % filterLineBytes !== 0 || (filter.length === 0) !== (properties.filterProbes === 0)) {
     throw new CorruptionError(file.path, footer.filter.offset, 'the filter has an impossible size')
   }
@@ -106,8 +109,9 @@ export function readSection(
   kind: number,
   checksum: PartChecksum,
   name: string,
+  read: typeof readPart = copyPart,
 ): Uint8Array {
-  const part = (kind === partFilter ? readPart : copyPart)(file, section.offset, section.length + checksumBytes)
+  const part = read(file, section.offset, section.length + checksumBytes)
   const bytes = part.subarray(0, section.length)
   const isForged = file.isForged?.(section.offset, part.length) === true
   if (isForged || viewOf(part).getUint32(section.length, true) !== checksum.of(kind, section.offset, bytes)) {

@@ -22,9 +22,11 @@ let areCursorsSettled = false
  * Makes V8 choose a fast object layout for the cursor classes. It runs once per thread, when the first table is opened.
  * See `primeObjectLayout`.
  */
-function settleCursorLayout(table: LiveTable): void {
-  if (areCursorsSettled) return
+function settleCursorLayout(tables: readonly LiveTable[]): void {
+  if (areCursorsSettled || tables.length === 0) return
   areCursorsSettled = true
+  // A cursor needs the index of its table, which may not be decoded yet.
+  const table = tables.reduce((smallest, each) => (each.meta.fileBytes < smallest.meta.fileBytes ? each : smallest))
   primeObjectLayout(() => [table.reader.cursor(), new LevelCursor([table])])
 }
 
@@ -66,7 +68,7 @@ export class Version {
     removed: readonly LiveTable[],
     snapshots: readonly number[],
   ) {
-    if (added.length > 0) settleCursorLayout(added[0]!)
+    settleCursorLayout(added)
     const removedSet = new Set(removed)
     const levels = Array.from({ length: levelCount }, (_, depth) => {
       const isInLevel = ({ meta }: LiveTable): boolean => meta.level === depth
