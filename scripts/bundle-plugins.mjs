@@ -29,6 +29,39 @@ export function jobWorkerAsText({ minify }) {
   return { name: 'job-worker-as-text', transform: { filter: { code: reference }, handler } }
 }
 
+/** Built-in modules that are loaded by the first call of one of their functions. */
+const lateBuiltIns = ['node:child_process', 'node:crypto', 'node:fs/promises', 'node:v8', 'node:zlib']
+/** Built-in modules whose `import` would evaluate getters, which load further modules. */
+const builtInsWithGetters = ['node:fs', 'node:perf_hooks']
+
+/**
+ * Keeps the engine from loading built-in modules that a short program does not need. They are part of the runtime, so
+ * neither an installation nor a lack of file descriptors can make a late load fail. Importing a class or a constant from
+ * one of `lateBuiltIns` fails the build.
+ *
+ * @type {import('rolldown').Plugin}
+ */
+export const builtInsOnDemand = {
+  name: 'built-ins-on-demand',
+  resolveId: (id) => (lateBuiltIns.includes(id) || builtInsWithGetters.includes(id) ? `\0${id}` : null),
+  load(id) {
+    if (!id.startsWith('\0node:')) return null
+    const name = id.slice(1)
+    const builtIn = process.getBuiltinModule(name)
+    const load = `let loaded; const load = () => (loaded ??= process.getBuiltinModule('${name}'))`
+    const lines = lateBuiltIns.includes(name)
+      ? Object.entries(Object.getOwnPropertyDescriptors(builtIn))
+          .filter(([key, { value }]) => /^[a-z]/.test(key) && typeof value === 'function')
+          .map(([key]) => `export const ${key} = (...args) => load().${key}(...args)`)
+      : [
+          'const get = (key) => load()[key]',
+          'export default /* @__PURE__ */ load()',
+          ...Object.keys(builtIn).map((key) => `export const ${key} = /* @__PURE__ */ get('${key}')`),
+        ]
+    return [load, ...lines].join('\n')
+  },
+}
+
 const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
 
 /**

@@ -6,15 +6,16 @@ import './pnpm-only.mjs'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { rolldown } from 'rolldown'
-import { asciiOnly, jobWorkerAsText, licenceNotices } from './bundle-plugins.mjs'
+import { asciiOnly, builtInsOnDemand, jobWorkerAsText, licenceNotices } from './bundle-plugins.mjs'
 import { copyTypes, entryModules } from './copy-types.mjs'
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'))
 const installed = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies })
-const external = [/^node:/, ...installed.map((name) => new RegExp(`^${name}(/|$)`))]
+const external = installed.map((name) => new RegExp(`^${name}(/|$)`))
 
 async function write(input, format, extension) {
   const plugins = [jobWorkerAsText({ minify: true }), asciiOnly, licenceNotices]
+  if (manifest.name === '@caskade/engine') plugins.push(builtInsOnDemand)
   // A dependency in CommonJS would need `import.meta.url`, which a user's program lacks if it is bundled as CommonJS.
   const resolve = { mainFields: ['module', 'main'], conditionNames: ['node', 'module', 'import', 'default'] }
   // Without `using`, an old Node can parse the bundle, and so reach the check of its version.

@@ -124,6 +124,22 @@ describe.each(ciCases(runtimes, 0))('$name', ({ install, command }) => {
   })
 })
 
+test.each(['cjs', 'mjs'])('a short program (%s) loads only the built-in modules that it needs', async (extension) => {
+  const directory = JSON.stringify(join(temporary.path, `store-short-${extension}`))
+  const text = `const unused = () =>
+      ['child_process', 'crypto', 'zlib', 'internal/fs/promises'].filter((name) => !process.moduleLoadList.includes('NativeModule ' + name))
+    const before = unused()
+    const main = async ({ open }) => {
+      const imported = unused()
+      const db = await open(${directory})
+      await db.put('a', 'x'.repeat(1000))
+      await db.close()
+      console.log(JSON.stringify([before.filter((name) => !imported.includes(name)), unused().includes('child_process')]))
+    }
+    ${extension === 'cjs' ? "main(require('caskade'))" : "main(await import('caskade'))"}`
+  expect(await runProgram([process.execPath], extension, text)).toBe('[[],true]\n')
+})
+
 test('every library works under Jest, which loads CommonJS into a realm of its own', async () => {
   const tests = Object.entries(uses).map(([name, use], i) => {
     const directory = JSON.stringify(join(temporary.path, `store-jest-${i}`))
