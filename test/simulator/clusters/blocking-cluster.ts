@@ -5,12 +5,12 @@ import { cluster } from './deployments.js'
 export const promptMs = 100
 
 /** Starts a simulated cluster for tests of blocking commands. */
-export async function start(nodes = 3) {
-  const deployment = await cluster(1, nodes)
+export async function start(nodes = 3, config?: Parameters<typeof cluster>[3]) {
+  const deployment = await cluster(1, nodes, undefined, config)
   const { world } = deployment
   const partitions = deployment.routers[0]!.clusterParts!.partitions
   const partitionOf = (key: string) => partitions.of(Buffer.from(key), 0, key.length)
-  const leaderOf = (key: string) => partitions.node.topology!.rows[partitionOf(key)]!.at(-1)!.leader
+  const leaderOf = (key: string) => world.topology!.rows[partitionOf(key)]!.at(-1)!.leader
   const nodeOf = (member: number) =>
     deployment.routers.findIndex((router) => router.localMember!.node.member === member)
   let entries = 0

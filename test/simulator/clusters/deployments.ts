@@ -38,14 +38,19 @@ export async function directory(): Promise<Deployment> {
   }
 }
 
-export async function cluster(seed = 1, nodes = 3, repair?: Plan['repair']): Promise<Deployment & { world: World }> {
+export async function cluster(
+  seed = 1,
+  nodes = 3,
+  repair?: Plan['repair'],
+  config: NonNullable<Plan['strong']>['config'] = {},
+): Promise<Deployment & { world: World }> {
   const drawn = collectionPlan(seed, [])
   const plan = {
     ...drawn,
     ...(repair && { repair }),
     nodes,
     replicas: 3,
-    strong: { ...drawn.strong!, owners: 3, config: {} },
+    strong: { ...drawn.strong!, owners: 3, config },
   }
   const times = { latencyMs: [1, 3], syncMs: [1, 3] } as const
   const world = new World({

@@ -24,8 +24,11 @@ import { blockingMs } from '../redis/execution/blocking/waiter.js'
 import { Waiters } from '../redis/execution/blocking/waiters.js'
 import { forwardedKeys } from '../redis/execution/forwarded-request.js'
 import { commandRunner, leaderServices } from '../redis/execution/leader-commands.js'
+import { PartitionReplies } from '../redis/execution/partition-replies.js'
 import { prepareAtQuorum } from '../redis/execution/quorum-command.js'
 import { readSharing } from '../redis/execution/read-sharing.js'
+import { submitCommand } from '../redis/execution/submit-command.js'
+import { submitScriptGroup } from '../redis/execution/submit-script-group.js'
 import { ReplyWriter } from '../redis/reply-writer.js'
 import { defaultLimits } from '../redis/resp-limits.js'
 import { Scripts } from '../redis/scripts/scripts.js'
@@ -41,6 +44,7 @@ import { User } from '../redis/users/user.js'
 import { type ClusterParts, wireCluster } from '../routing/cluster-parts.js'
 import type { OrderedRun } from '../routing/multi-master/ordered-run.js'
 import { CommandStatistics } from '../routing/request/command-statistics.js'
+import { RequestTimeouts } from '../routing/request/request-timeouts.js'
 import { Router } from '../routing/router.js'
 import { KeySubscriptions } from '../routing/strong/key-subscriptions.js'
 import { type ProcessHost, SimulatedMember } from './simulated-member.js'
@@ -159,6 +163,8 @@ export class SimulatedServer {
       scripts: new InterruptedScripts(() => node, new StoreClock(clock), random),
       newScriptCaller: () => new ScriptSession(node),
       traffic: { isWatched: false },
+      monitors: { isOn: false },
+      largeReplies: { note() {} },
       notifications: { isOn: false, observe: unobserved },
       log() {},
     } as unknown as RespNode
@@ -239,6 +245,36 @@ export class SimulatedServer {
       () => this.#reply(argv, undefined, pipeline),
       (reply, error) => onReply(error === undefined ? reply : `-${errorReply(error)}`),
     )
+  }
+
+  /**
+   * Submits a pipeline of EVALs for one partition, with the steps of `RespConnection`. `onGroup` gets the number of
+   * scripts in each group. Call it through `use`. Resolves to the replies as latin1 text.
+   */
+  async scripts(argvs: readonly (readonly string[])[], timeoutMs: number, onGroup: (count: number) => void) {
+    const node = this.#node
+    const { localMember } = this.#parts
+    for (const [, source] of argvs) node.scripts.add(source!, true)
+    const args = argvs.map(argumentsOf)
+    const commands = args.map((each) => findCommand(node, each))
+    const pipeline = { args, commands, count: args.length, features: 0, hasFailedGroup: false }
+    const session = new Session(1, node, noConnection)
+    const out = new ReplyWriter(defaultLimits.outputBytesMax)
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const replies = new PartitionReplies(session.id, node, out, resolve)
+    session.deadline = new RequestTimeouts(localMember, timeoutMs).deadline()
+    node.lastMonotonicMs = node.monotonic()
+    for (let i = 0; i < args.length;) {
+      const group = submitScriptGroup(session, pipeline, i, args.length, replies, out, localMember.now)
+      if (group !== undefined) onGroup(group.count)
+      else if (!submitCommand(session, commands[i], args[i]!, replies, out, localMember.now, 0))
+        throw new Error(`script ${i} of the pipeline cannot be submitted`)
+      i += group?.count ?? 1
+    }
+    replies.hold()
+    await promise
+    replies.writeAll(() => {})
+    return keyName(out.cut(0))
   }
 
   /**

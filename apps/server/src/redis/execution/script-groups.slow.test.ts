@@ -1,6 +1,9 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { openInline, PowerCutStorage } from '@caskade/engine/testing'
 import { encodeCommand } from '@caskade/loadgen/testing'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { ReplyLanes } from '../../routing/strong/reply-lanes.js'
 import { createTestCluster, type TestClusterOptions } from '../../test-cluster/index.js'
 import { bucketClient } from '../../testing/bucket-client.js'
 import { redisClient } from '../../testing/redis-client.js'
@@ -106,6 +109,61 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
     expect(replies).toEqual([expect.stringContaining('did not finish within 60 ms'), ':2', '*2 a b'])
   })
 
+  test('a group ends before what it cannot take, and the next one begins after that', async () => {
+    const { client, groups } = await start(nodes)
+    await client.all(...upTo(8).map(() => 'GET {a}other'))
+    for (const [between, reply] of [
+      ['EVAL return(7) 1 {a}list', ':7'],
+      [`EVALSHA ${'0'.repeat(40)} 1 {a}list`, '-NOSCRIPT'],
+      [`EVAL ${sources.push}`, '-ERR'],
+      ['HSET {a}hash f 1', ':1'],
+      ['NOSUCHCOMMAND', '-ERR'],
+    ] as const) {
+      await client.last('DEL {a}list')
+      const replies = await client.all(...pushes(1, 2), between, ...pushes(3, 4, 5))
+      expect([between, codes(replies), groups.splice(0)]).toEqual([
+        between,
+        [':1', ':2', reply, ':3', ':4', ':5'],
+        [2, 3],
+      ])
+    }
+    await client.all(...pushes(1), 'HSET {a}hash f 1', ...pushes(2))
+    expect(groups).toEqual([])
+  })
+
+  test('statistics count each script once, with its own time, also if its group is rolled back', async () => {
+    const { client, clock, groups } = await start(nodes)
+    const { evaluate } = Scripts.prototype
+    vi.spyOn(Scripts.prototype, 'evaluate').mockImplementation(function (this: Scripts, ...all) {
+      clock.work(0.25)
+      evaluate.apply(this, all)
+    })
+    const reads = [...pushes(1), ...['list', 'list', 'none'].map((key) => script('call', `LLEN {a}${key}`))]
+    const counted = async (): Promise<string[]> =>
+      (await client.last('INFO stats commandstats')).match(/keyspace_\w+:\d+|cmdstat_eval:calls=\d+/g)!
+    await client.all(...reads)
+    await client.all(...reads)
+    expect(await counted()).toEqual(['keyspace_hits:4', 'keyspace_misses:2', 'cmdstat_eval:calls=8'])
+    expect(Number(/cmdstat_eval:calls=8,usec=(\d+)/.exec(await client.last('INFO commandstats'))![1])).toBeCloseTo(
+      2000,
+      -2,
+    )
+    await client.all(...reads, script('undone'))
+    expect(await counted()).toEqual(['keyspace_hits:6', 'keyspace_misses:3', 'cmdstat_eval:calls=13'])
+    expect(groups).toEqual([4, 4])
+  })
+
+  test('each script of a group has the database and the permissions of its client', async () => {
+    const clusterSecret = { secrets: ['a secret that only the nodes know'] }
+    const { leader, client, groups } = await start(nodes, { config: { clusterSecret } })
+    expect(await client.last('ACL SETUSER worker on >secret ~{a}* &* +@all -hset')).toBe('+OK')
+    const worker = await redisClient(leader.server)
+    expect(await worker.all('AUTH worker secret', 'SELECT 2', 'DEL {a}list')).toEqual(['+OK', '+OK', ':0'])
+    const replies = await worker.all(...pushes(1), script('call', 'HSET {a}hash f 1'), ...pushes(2))
+    expect([replies, groups]).toEqual([[':1', expect.stringMatching(/^-.*(permission|can't run)/), ':2'], [3]])
+    expect([await worker.last('LLEN {a}list'), await client.last('LLEN {a}list')]).toEqual([':2', ':0'])
+  })
+
   test('scripts run singly while the history is on', async () => {
     const { leader, client, groups } = await start(nodes)
     expect((await bucketClient(leader).ask('PUT', '/api/v1/history', '{}')).status).toBe(200)
@@ -122,28 +180,59 @@ test('a waiter gets its element before the next script runs', async () => {
   expect([replies, groups, await popped]).toEqual([[':0', ':1', ':1', ':2'], [2, 2], '*2 {a}list a'])
 })
 
-test('a crash leaves whole scripts, a prefix of them, and all that were answered', async () => {
-  const storage = new PowerCutStorage({ mapped: false })
+test.each([
+  ['a kill', (storage: PowerCutStorage) => storage.processCrashClone()],
+  ['a power cut', (storage: PowerCutStorage, seed: number) => storage.crashClone((seed % 3) / 2, seed)],
+])('%s at any step leaves whole groups, and all that were answered', async (_, crash) => {
+  const storage = new PowerCutStorage({ mapped: false, later: setImmediate })
   const store = await openInline(storage, { durability: 'sync', memtableBytes: 1 << 20 })
   const client = await (await startRespServer({ store })).connect()
   const source = "redis.call('rpush', 'list', ('x'):rep(300)) return redis.call('incr', 'count')"
   await simulateRespClock(client)
   await client.call('SCRIPT', 'LOAD', source)
-  const disks: PowerCutStorage[] = []
-  storage.onChange = () => void disks.push(storage.processCrashClone())
-  for (let round = 0; round < 3; round++) {
+  const disks: [disk: PowerCutStorage, answered: number][] = []
+  for (const answered of [0, 20, 40]) {
+    storage.onChange = () => void disks.push([crash(storage, disks.length), answered])
     client.send(Buffer.concat(upTo(20).map(() => encodeCommand(['EVAL', source, '0']))))
     await client.replies(20)
+    disks.push([crash(storage, 0), answered + 20])
   }
   storage.onChange = () => {}
-  const lengths: string[] = []
-  for (const disk of [...disks, storage.crashClone(0, 1)]) {
+  const lengths = new Set<number>()
+  for (const [disk, answered] of disks) {
     const after = await (await startRespServer({ store: await openInline(disk) })).connect()
-    const length = await after.call('EVAL', "return #redis.call('lrange', 'list', 0, -1)", '0')
-    expect(await after.call('INCRBY', 'count', '0')).toBe(length)
-    lengths.push(length)
+    const reply = await after.call('EVAL', "return #redis.call('lrange', 'list', 0, -1)", '0')
+    expect(await after.call('INCRBY', 'count', '0')).toBe(reply)
+    expect([answered, answered + 20]).toContain(Number(reply.slice(1)))
+    lengths.add(Number(reply.slice(1)))
   }
-  expect([lengths.length < 30, lengths.at(-1)]).toEqual([true, ':60\r\n'])
+  expect([...lengths].filter(Boolean).sort()).toEqual([20, 40, 60])
+})
+
+test.each<[string, number, TestClusterOptions]>([
+  ['on a node alone', 1, {}],
+  ['in a cluster', 3, {}],
+  ['beside a multi-master default', 3, { defaultBucket: 'multi-master' }],
+])('groups are encrypted, and survive a kill of their leader %s', async (_, nodes, options) => {
+  const config = { encryption: { keys: [Buffer.alloc(32, 7)] } }
+  const { cluster, leader, client, groups } = await start(nodes, { ...options, config })
+  const values = upTo(4).map((i) => `secret-value-${i}`)
+  const echo = script('call', 'LRANGE {a}list 0 -1')
+  const listed = `*4 ${values.join(' ')}`
+  expect([await client.all(...pushes(...values), echo), groups]).toEqual([[...counts(4), listed], [5]])
+  await cluster.kill(leader)
+  const files = readdirSync(join(cluster.directory, `node-${leader.number}`), {
+    recursive: true,
+    withFileTypes: true,
+  }).filter((entry) => entry.isFile())
+  expect(files.length).toBeGreaterThan(2)
+  expect(files.filter(({ parentPath, name }) => readFileSync(join(parentPath, name)).includes('secret-value'))).toEqual(
+    [],
+  )
+  if (nodes === 1) await cluster.restart(leader)
+  await cluster.ready()
+  const next = await redisClient(cluster.nodes.find(({ isRunning }) => isRunning)!.server)
+  expect(await next.last('LRANGE {a}list 0 -1')).toBe(listed)
 })
 
 describe('in a cluster', () => {
@@ -217,6 +306,71 @@ describe('in a cluster', () => {
       expect([groups, await list()]).toEqual([[4], '*3 1 2 3'])
     },
   )
+
+  test('an uncertain group without effect runs again, and has written no lane record', async () => {
+    const { leader, client, groups } = await start(3)
+    await client.last('RPUSH {a}list x')
+    const save = vi.spyOn(ReplyLanes.prototype, 'save')
+    loseOutcome(leader, true)
+    const reads = ['LLEN {a}list', 'LINDEX {a}list 0'].map((command) => script('call', command))
+    expect([await client.all(...reads), groups, save.mock.calls.length]).toEqual([[':1', 'x'], [2], 0])
+  })
+
+  test('a group that has not run is not sent again after a later command of its partition', async () => {
+    const { leader, client, groups, list } = await start(3)
+    loseOutcome(leader, false)
+    expect(codes(await client.all(...pushes(1, 2), 'RPUSH {a}list 3'))).toEqual(['-TRYAGAIN', '-TRYAGAIN', ':1'])
+    expect([groups, await list()]).toEqual([[2], '*1 3'])
+  })
+
+  test.each([true, false])('the second of two groups is recovered by itself: committed %s', async (isCommitted) => {
+    const { leader, client, groups, list } = await start(3)
+    const { node } = leader.server.partitions!
+    const end = node.endGroupHere.bind(node)
+    const spy = vi.spyOn(node, 'endGroupHere').mockImplementationOnce((...all) => {
+      spy.mockRestore()
+      loseOutcome(leader, isCommitted)
+      return end(...all)
+    })
+    const replies = await client.all(...upTo(2).map(() => script('long', '40000')), ...pushes(3, 4))
+    expect([codes(replies), groups, await list()]).toEqual([
+      ['xxxxxxxxxx', 'xxxxxxxxxx', ':3', ':4'],
+      [2, 2],
+      '*4 long long 3 4',
+    ])
+  })
+
+  test('a group holds one lane until its last script has ended, whatever becomes of it', async () => {
+    const { leader, client } = await start(3)
+    const acquire = vi.spyOn(ReplyLanes.prototype, 'acquire')
+    const release = vi.spyOn(ReplyLanes.prototype, 'release')
+    const lanesOf = async (...commands: string[]): Promise<number> => {
+      await client.all(...commands)
+      const serials = acquire.mock.results.splice(0).map(({ value }) => value.serial)
+      expect(release.mock.calls.splice(0).map(([, { serial }]) => serial)).toEqual(serials)
+      return serials.length
+    }
+    expect(await lanesOf(...pushes(1, 2, 3))).toBe(1)
+    expect(await lanesOf(...pushes(1, 2), script('undone'))).toBe(4)
+    loseOutcome(leader, true)
+    expect(await lanesOf(...pushes(1, 2, 3))).toBe(1)
+    loseOutcome(leader, false)
+    expect(await lanesOf(...pushes(1, 2, 3))).toBe(4)
+  })
+
+  test('a group has scripts of one partition, and forms only at its leader', async () => {
+    const { cluster, leader, client, groups } = await start(3)
+    const { partitions } = leader.server
+    const partitionOf = (key: string): number => partitions!.of(Buffer.from(key), 0, key.length)
+    const key = upTo(99).find((each) => partitionOf(`${each}`) !== partitionOf('a'))
+    const far = `EVAL ${sources.push} 1 ${key} x`
+    expect([await client.all(...pushes(1, 2), far, ...pushes(3)), groups.splice(0)]).toEqual([
+      [':1', ':2', ':1', ':3'],
+      [2],
+    ])
+    const other = await redisClient(cluster.nodes.find((node) => node !== leader)!.server)
+    expect([await other.all(...pushes(4, 5)), groups]).toEqual([[':4', ':5'], []])
+  })
 
   test('of an uncertain group, only a reply of more than 64 KiB is lost', async () => {
     const { leader, client, groups } = await start(3)
