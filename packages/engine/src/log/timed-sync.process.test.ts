@@ -22,7 +22,8 @@ const program = (options: string) => `
   while (count === 0) await setTimeout(10)
   await store.sync()
   await setTimeout(100)
-  put()`
+  // No timer can fire after this write.
+  process.once('beforeExit', put)`
 
 test.each(['{}', "{ mmap: 'off' }", "{ store: 'bitcask' }", '{ encryption: { keys: [Buffer.alloc(32, 1)] } }'])(
   'a store with the options %s syncs once in the background, lets its program end, and syncs then',

@@ -290,7 +290,7 @@ describe.each(both)('%s', (_, open) => {
     storage.rule = ({ operation, path }) =>
       /\.(sst|data)$/.test(path) && operation.startsWith('create') ? fault : undefined
     const events: StoreEvent[] = []
-    const store = await open(storage, { onEvent: (event) => events.push(event) })
+    const store = await open(storage, { clock: () => sessions.nowMs, onEvent: (event) => events.push(event) })
     sessions.put(store, 'new')
     await settle()
     expect(storage.injected).toHaveLength(1)
@@ -325,7 +325,7 @@ describe.each(both)('%s', (_, open) => {
       inlineRunnerOf(store, 'compactor').pump = () => {}
       isAwaited = true
       await store.close()
-      expect(sessions.disk.list(storeDirectory).length).toBeLessThanOrEqual(21)
+      expect(sessions.disk.list(storeDirectory).filter((name) => name !== 'CLOCK').length).toBeLessThanOrEqual(21)
     }
     await sessions.run('close', (store) => sessions.check(store))
   })
