@@ -43,9 +43,7 @@ test('what needs a strong bucket is refused', async () => {
     () => db.with({ consistency: 'strong' }).get('cart:x'),
   ]
   for (const call of calls) await expect(call()).rejects.toMatchObject(withCode('WRONG_BUCKET_KIND'))
-  await expect(calls[2]!()).rejects.toThrow(
-    /--kind strong", for a prefix that has no keys yet, or for a single call use the consistency quorum/,
-  )
+  await expect(calls[2]!()).rejects.toThrow(/--kind strong", or for a single call use the consistency quorum/)
   await expect(db.with({ consistency: 4 }).put('cart:x', 1)).rejects.toMatchObject(withCode('BAD_REQUEST'))
   expect(await db.getMany(['x', 'cart:x'])).toEqual([undefined, undefined])
   // `watch` would need the advertised addresses.

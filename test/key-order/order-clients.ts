@@ -20,6 +20,8 @@ export interface OrderOptions {
   readonly plainShare?: number | undefined
   /** After this time without requests, keys are used again, so that their tombstones are being collected. */
   readonly restMs?: number | undefined
+  /** How often each key may move to another bucket. It then gets a new version, and `MSET`s need not agree. */
+  readonly moves?: number | undefined
 }
 
 /** Keys that get requests together. */
@@ -29,6 +31,16 @@ interface KeyGroup {
   unknownWrites: number
   usedAt: number
 }
+
+/** To the checker, a move is a write of the same record that may happen at any time. */
+const moveOf = (key: string): ObservedStep => ({
+  key,
+  text: 'the move',
+  kind: 'plain',
+  invokedAt: 0,
+  answeredAt: Number.POSITIVE_INFINITY,
+  run: (found) => ({ reply: '', written: found ?? undefined }),
+})
 
 const clients = 5
 /** These keep the search for an order short. */
@@ -82,7 +94,7 @@ export class OrderClients {
   start(): void {
     this.#isStopped = false
     const loops = Array.from({ length: clients }, () => this.#repeat(() => this.#send(this.#drawCall())))
-    this.#running = Promise.all([...loops, this.#repeat(() => this.#race(), 10)])
+    this.#running = Promise.all([...loops, this.#options.moves ? undefined : this.#repeat(() => this.#race(), 10)])
   }
 
   /** Resolves when no request is in flight. */
@@ -98,7 +110,10 @@ export class OrderClients {
       const [answer] = await this.#send(httpRead(this.#source, [key]))
       if (typeof answer === 'string') this.#violations.push(`${key}: after the faults, a read is ${answer}`)
     }
-    const disorders = this.#histories.values().map((steps) => findDisorder(steps, this.#options.skewMs))
+    const { skewMs, moves = 0 } = this.#options
+    const disorders = this.#histories
+      .entries()
+      .map(([key, steps]) => findDisorder([...steps, ...Array.from({ length: moves }, () => moveOf(key))], skewMs))
     return [...this.#violations, ...disorders.filter((each) => each !== undefined)]
   }
 

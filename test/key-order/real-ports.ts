@@ -49,7 +49,7 @@ export class RealPorts implements Ports, AsyncDisposable {
   }
 
   /** Returns clients for the `lww` bucket with this prefix, whose nodes use this machine's clock. */
-  clients(prefix: string, seed: number, pauseMs: number): OrderClients {
+  clients(prefix: string, seed: number, pauseMs: number, moves = 0): OrderClients {
     return new OrderClients({
       ports: this,
       random: new SeededRandom(seed),
@@ -59,6 +59,7 @@ export class RealPorts implements Ports, AsyncDisposable {
       // Nodes correct their time by that of their peers, and the system clock drifts against this one.
       skewMs: 1000,
       pauseMs,
+      moves,
     })
   }
 

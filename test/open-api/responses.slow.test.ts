@@ -21,7 +21,7 @@ async function useBuckets(call: Caller): Promise<void> {
   const params = { prefix: 'cart:' }
   await call('getBucket', { params, status: 404 })
   await call('putBucket', { params, body: { kind: 'multi-master', rule: 'siblings', ttlSeconds: 600 } })
-  await call('putBucket', { params, body: { kind: 'strong' }, status: 409 })
+  await call('planBucketChange', { body: { ...params, settings: { kind: 'strong' } } })
   await call('getBucket', { params })
   await call('putBucket', { params: { prefix: 'likes:' }, body: { kind: 'multi-master', r: 1, w: 1 } })
   await call('putDefaultBucket', { body: { kind: 'strong' } })
@@ -77,6 +77,7 @@ async function useMultiMasterKeys(call: Caller): Promise<void> {
   const { body } = await call('batchGetRecords', { params: { atomic: false }, body: { keys: ['cart:2', 'cart:3'] } })
   await call('deleteRecord', { params: { key: 'cart:2', 'caskade-context': body.items[0].context } })
   await call('getRecord', { params: { key: 'cart:2' }, status: 404 })
+  await call('putBucket', { params: { prefix: 'cart:' }, body: { kind: 'strong' }, status: 409 })
   await call('deleteBucket', { params: { prefix: 'cart:' }, status: 409 })
 }
 

@@ -4,6 +4,7 @@ export { bucketNames } from './coordination/bucket-replicas.js'
 export { type BucketOptions, originOf } from './coordination/bucket-settings.js'
 export { bucketLosses, withMovesFinished } from './coordination/forced-claim.js'
 export { blockedPartitions, type GiveUp, giveUpRefusal, survivorsOf } from './coordination/give-up-changes.js'
+export type { KeyMoveRequest, KeyMoveStep, MoveTarget } from './coordination/key-move-changes.js'
 export { changesStore, type PrefixStep } from './coordination/prefix-changes.js'
 export { topologyLimits } from './coordination/topology-limits.js'
 export { clockOffsetMaxMs, clockOffsetMs } from './health/clock-policy.js'
@@ -25,7 +26,7 @@ export type {
   ScanRounds,
 } from './multi-master/listing/quorum-scan.js'
 export type { CompareRequest, ScanRequest } from './multi-master/listing/scan-format.js'
-export { decodeContext, joinContexts } from './multi-master/record/context-format.js'
+export { decodeContext, isContextOf, joinContexts } from './multi-master/record/context-format.js'
 export { expiresAtMax } from './multi-master/record/record-format.js'
 export { lowestMint } from './multi-master/record/rewrite.js'
 export { BucketRecords, type KeyPage } from './multi-master/replication/bucket-records.js'
@@ -47,6 +48,7 @@ export { takeoverFactor } from './placement/takeover.js'
 export { indexesSpanStores, parentOf, prefixesOverlap, storesOfIndex, storesUnder } from './port/bucket-prefixes.js'
 export type { ConditionalMint, Level, RestoredRecord, Stamp } from './port/client-request.js'
 export { firstIndex } from './port/first-index.js'
+export { isLeft, type KeyMove, type MoveWindow, type PastKeyMove } from './port/key-move.js'
 export { defaultNodeConfig } from './port/node-config.js'
 export { type Now, requestTimeOf } from './port/now.js'
 export type { PartitionCopy } from './port/partition-copy.js'
@@ -98,6 +100,7 @@ export {
   handBack,
   hasEffect,
   notLent,
+  omitFromHistory,
   type PartitionStore,
   type RecordView,
   sharedVersionOf,

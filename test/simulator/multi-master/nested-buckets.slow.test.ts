@@ -87,7 +87,7 @@ test.each<[Layout, 'create' | 'delete', keyof typeof kinds]>([
   const change = () => (action === 'create' ? create(deployment, '{b', kind) : drop(deployment, '{b'))
   await expect(change()).rejects.toMatchObject({
     code: 'CASKADE_BUCKET_NOT_EMPTY',
-    message: expect.stringMatching(/^the key "\{bz\}" exists, .*caskade export --prefix .*caskade import/),
+    message: expect.stringMatching(/^the key "\{bz\}" exists, .*"caskade bucket put"/),
   })
   expect(await listed(deployment, '{bz')).toEqual(['{bz}'])
   await deletePrefix(deployment, '{bz')

@@ -1,4 +1,4 @@
-import { bucketCells, bucketColumns, withDefaultBucket } from '../../src/admin/bucket-text.js'
+import { bucketCells, bucketColumns, moveText, withDefaultBucket } from '../../src/admin/bucket-text.js'
 import { listBuckets } from '../api/node.js'
 import { Card, ErrorNotice } from '../parts/card.js'
 import { VisibleText } from '../parts/visible-text.js'
@@ -12,6 +12,14 @@ export function BucketsCard({ at }: { at: number }) {
       hint="A key belongs to the bucket with the longest matching prefix. A multi-master key has N replicas, of which a read needs R and a write W."
     >
       <ErrorNotice text={error} />
+      {buckets?.map(
+        ({ prefix, move }) =>
+          move && (
+            <p key={prefix} role="status">
+              <VisibleText text={moveText(prefix, move)} />
+            </p>
+          ),
+      )}
       {buckets && (
         // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the table
         <section class="wide-table" aria-label="Settings of the buckets" tabIndex={0}>

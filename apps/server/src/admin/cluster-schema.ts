@@ -1,5 +1,5 @@
 import type { Static } from 'typebox'
-import { BucketResponse, Quorums } from '../routing/buckets/bucket-schema.js'
+import { BucketMove, BucketResponse, Quorums } from '../routing/buckets/bucket-schema.js'
 import { Type } from '../schema-type.js'
 import { DiskSpace, PausedCopies } from './space-schema.js'
 
@@ -228,6 +228,12 @@ export const ClusterResponse = Type.Object(
       Type.Array(BucketStatus, {
         description: 'The multi-master buckets, with the `n`, `r` and `w` in effect. Absent if there are none.',
       }),
+    ),
+    keyMove: Type.Optional(
+      Type.Object(
+        { prefix: Type.String(), ...BucketMove.properties },
+        { title: 'KeyMove', description: 'The change of a bucket that is moving keys. Absent if there is none.' },
+      ),
     ),
     pair: Type.Optional(
       Type.Object(

@@ -1,6 +1,7 @@
 import { isMissingData } from '@caskade/cluster/internal'
 import { countText } from '../number-text.js'
 import { fewerCopiesMessages, missingQuorumMessages, quorumChangeMessages } from './bucket-status.js'
+import { moveText } from './bucket-text.js'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
 import {
   clockMessages,
@@ -75,6 +76,7 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     ...messages,
     ...noRedundancyMessages(report),
     ...quorumChangeMessages(report),
+    ...(report.keyMove === undefined ? [] : [moveText(report.keyMove.prefix, report.keyMove)]),
     ...fewerCopiesMessages(report),
     ...linkMessages(nodes),
     ...recopyMessages(nodes),

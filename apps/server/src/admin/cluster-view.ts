@@ -3,7 +3,7 @@ import { mayMissWrites, responsesNeeded } from '@caskade/cluster/internal'
 import { type Store, type StoreClock, slotOfKey } from '@caskade/engine'
 import { bucketLabel, isMultiMaster, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { byClock } from '../keyspace/clock-times.js'
-import { describeBucket } from '../routing/buckets/settings-rules.js'
+import { describeBucket, describeMove } from '../routing/buckets/settings-rules.js'
 import { asSeenAt } from '../routing/member/advertised-addresses.js'
 import type { LocalMember } from '../routing/member/local-member.js'
 import { currentSlotMap } from '../routing/member/slot-map.js'
@@ -141,12 +141,14 @@ export class ClusterView {
         }
       }),
     )
+    const move = this.#options.localMember?.buckets?.move
     const report = {
       node: self,
       ...totals,
       voters: [...totals.voters],
       copyingTo: [...totals.copyingTo],
       ...(buckets && { buckets: buckets.map(({ name, ...status }) => ({ prefix: name, ...status })) }),
+      ...(move && { keyMove: { prefix: move.prefix, ...describeMove(move) } }),
       nodes,
     }
     const summary = this.#options.isStranger?.() === true ? [strangerMessage] : clusterSummary(report)

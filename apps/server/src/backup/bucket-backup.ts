@@ -4,7 +4,7 @@ import { presentMembers } from '@caskade/cluster/internal'
 import type { AbortOptions } from '@caskade/engine'
 import { ConfigError } from '../config/config-error.js'
 import type { NodeConfig } from '../config/node-config.js'
-import { storeLayoutOf } from '../keyspace/bucket-table.js'
+import { pausedByMoveError, storeLayoutOf } from '../keyspace/bucket-table.js'
 import type { Operation } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { LogEvent } from '../log/event-log.js'
@@ -34,6 +34,7 @@ export interface ListedBuckets extends BucketBlocks {
  */
 export function listBuckets(router: Router, { signal }: AbortOptions): ListedBuckets | undefined {
   const buckets = bucketSettingsOf(router)
+  const lastMove = router.clusterParts?.listing.lastMoveOf({})
   async function* blocks(): BucketBlocks {
     yield Buffer.from(JSON.stringify(buckets))
     for (const { prefix } of buckets.filter(({ kind }) => kind === 'multi-master'))
@@ -41,9 +42,15 @@ export function listBuckets(router: Router, { signal }: AbortOptions): ListedBuc
   }
   const layout = storeLayoutOf(router.localMember?.buckets?.stored)
   function checkUnchanged(): void {
-    if (storeLayoutOf(router.localMember?.buckets?.stored) !== layout)
+    const move = router.localMember?.buckets?.move
+    if (move !== undefined) throw pausedByMoveError('a backup', move)
+    if (
+      storeLayoutOf(router.localMember?.buckets?.stored) !== layout ||
+      router.clusterParts?.listing.lastMoveOf({}) !== lastMove
+    )
       throw new RequestError('CASKADE_UNAVAILABLE', 'a bucket was created or deleted during the backup: try again')
   }
+  checkUnchanged()
   return buckets.length === 0 ? undefined : Object.assign(blocks(), { checkUnchanged })
 }
 

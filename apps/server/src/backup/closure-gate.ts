@@ -25,7 +25,6 @@ export interface NodeSecrets {
 
 const graceMs = 1000
 const fenceWait = { timeoutMs: 15_000, everyMs: 10 } as const
-const noPrefix = Buffer.alloc(0)
 
 /**
  * Whether a node is closed to clients, as during a restore. It follows the catalog, so all nodes agree, also after a
@@ -124,7 +123,7 @@ export class ClosureGate {
     const isIdle = () =>
       localMember?.isClosed ||
       !localMember?.buckets?.multiMaster.some(({ multiMaster }) =>
-        localMember.node.requests.isWriting(multiMaster, noPrefix),
+        localMember.node.requests.isWriting(multiMaster, () => true),
       )
     await until(runtime, fenceWait, isIdle)
     await Promise.all([store.sync(), localMember?.node.syncState()])

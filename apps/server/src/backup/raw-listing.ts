@@ -142,6 +142,6 @@ export const bucketSettingsOf = ({ localMember }: Router): Omit<BucketResponse, 
 export function settingsOfBuckets(table: BucketTable | undefined): Omit<BucketResponse, 'state'>[] {
   const buckets = table?.all.filter(({ state }) => state !== 'creating') ?? []
   return buckets
-    .map(describeBucket)
+    .map((bucket) => describeBucket(bucket))
     .map(({ state: _, inForce: _inForce, before: _before, warning: _warning, ...settings }) => settings)
 }

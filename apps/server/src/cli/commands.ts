@@ -218,19 +218,20 @@ export const commandDefinitions: readonly CommandDefinition[] = [
   {
     name: 'bucket put',
     arguments: [['[prefix]', 'the key prefix of the bucket, unless --default is given']],
-    help: 'Create a bucket, or change its settings',
+    help: 'Create a bucket or change its settings, and move its keys while clients go on',
     examples: [
       'caskade bucket put cart: --kind multi-master --rule siblings',
       'caskade bucket put session: --kind strong --ttl-seconds 3600',
-      'caskade bucket put --default --kind multi-master',
+      'caskade bucket put --default --kind multi-master --dry-run',
+      'caskade bucket put user: --kind strong --wait',
     ],
     load: async () => (await import('./cluster/bucket-commands.js')).put,
   },
   {
     name: 'bucket del',
     arguments: [['[prefix]', 'the key prefix of the bucket, unless --default is given']],
-    help: 'Delete a bucket, unless that would hide a key',
-    examples: ['caskade bucket del session:', 'caskade bucket del --default'],
+    help: 'Delete a bucket, and move its keys to the enclosing one',
+    examples: ['caskade bucket del session:', 'caskade bucket del --default --wait'],
     load: async () => (await import('./cluster/bucket-commands.js')).del,
   },
   {

@@ -738,14 +738,14 @@ export const settings = [
     type: 'boolean',
     default: false,
     help: 'show the changes without applying them',
-    commands: [...nodeChanges, 'replicas', 'del', 'import'],
+    commands: [...nodeChanges, 'replicas', 'del', 'import', 'bucket put', 'bucket del'],
   },
   {
     name: 'wait',
     type: 'boolean',
     default: false,
-    help: 'show progress until rebalancing completes',
-    commands: [...nodeChanges, 'replicas'],
+    help: 'show progress until all data has moved',
+    commands: [...nodeChanges, 'replicas', 'bucket put', 'bucket del'],
   },
   {
     name: 'confirm',

@@ -1,10 +1,26 @@
-import { type Bucket, type BucketPrefix, changesStore, hiddenKeys, type Topology } from '@caskade/cluster/internal'
+import {
+  type Bucket,
+  type BucketPrefix,
+  changesStore,
+  hiddenKeys,
+  isLeft,
+  type KeyMove,
+  parentOf,
+  type Topology,
+} from '@caskade/cluster/internal'
 import { compareBytes, databaseKeys } from '@caskade/engine'
 import { restoreKey } from '@caskade/engine/internal'
-import { hasKeys, intersection, isInRange, type KeyRange, rangeUnder } from './keys.js'
+import { hasKeys, intersection, isInRange, type KeyRange, keyName, rangeUnder } from './keys.js'
+import { boundsOfMove, HeldKeys, joined, overlaps } from './moving-keys.js'
 import { RequestError } from './request-error.js'
 
-export interface KeyBucket extends BucketPrefix {
+export interface KeyBucket extends Omit<BucketPrefix, 'state'> {
+  /** Only an active bucket accepts requests. `closed` is the state of the keys that a move is copying. */
+  readonly state: 'creating' | 'active' | 'deleting' | 'closed'
+  /** Set for strong keys that are about to move to this bucket, and must therefore not become collections. */
+  readonly movesTo?: MultiMasterBucket
+  /** Set for the work of a move, which may use any key of the bucket's store for as long as this is the latest step. */
+  readonly moveStep?: number
   /** The prefix as bytes. */
   readonly bytes: Buffer
   /** The multi-master replication settings, or `undefined` for a strong bucket. */
@@ -24,6 +40,15 @@ export interface KeySpan extends KeyRange {
   readonly bucket: KeyBucket | undefined
 }
 
+/** The topology's move. Its source or target is the enclosing bucket, or `undefined`, if the prefix has none there. */
+export interface TableMove extends KeyMove {
+  readonly source: KeyBucket | undefined
+  readonly target: KeyBucket | undefined
+  /** The keys that are in the source, and those in the target. Neither includes the keys of nested buckets. */
+  readonly leftRanges: readonly KeyRange[]
+  readonly movedRanges: readonly KeyRange[]
+}
+
 /**
  * The keys of databases 1 to 15, internal records, and the key that marks an unfinished restore. They belong to no
  * bucket, not even the default one.
@@ -41,29 +66,43 @@ const isReserved = (key: Uint8Array): boolean => reservedRanges.some((range) => 
  * spans, which a binary search finds. The table is immutable: `LocalMember` builds a new one for each topology.
  */
 export class BucketTable {
-  /** All buckets, sorted by prefix. */
+  /** All buckets, sorted by prefix. One that is moving has its new settings, unless it is being deleted. */
   readonly all: readonly KeyBucket[]
+  /** Includes both the source and the target of a move. */
   readonly multiMaster: readonly MultiMasterBucket[]
+  readonly move: TableMove | undefined
+  /** The window of the move. */
+  readonly held: HeldKeys | undefined
   /**
    * The table without the buckets that are being created. It says where existing keys are stored, so listings use it.
    */
   readonly stored: BucketTable
   readonly #spans: readonly KeySpan[]
+  /** For each span, its bucket as a request finds it. */
+  readonly #requested: readonly (KeyBucket | undefined)[]
   /** For each byte, the first and the last span of the keys that begin with it. Most bytes have only one span. */
   readonly #firstSpans: Int32Array
   readonly #lastSpans: Int32Array
 
-  constructor({ prefixes = [], buckets }: Pick<Topology, 'prefixes' | 'buckets'>) {
-    this.all = prefixes
-      .map((each) => ({
+  constructor({ prefixes = [], buckets, keyMove }: Pick<Topology, 'prefixes' | 'buckets' | 'keyMove'>) {
+    const sorted = prefixes.toSorted((a, b) => Buffer.from(a.prefix).compare(Buffer.from(b.prefix)))
+    const both = sorted.map(
+      ({ state, ...each }): KeyBucket => ({
         ...each,
+        state: state === 'leaving' || state === 'arriving' ? 'active' : state,
         bytes: Buffer.from(each.prefix),
         replication: buckets.find(({ name }) => name === each.multiMaster),
-      }))
-      .sort((a, b) => a.bytes.compare(b.bytes))
-    this.multiMaster = this.all.filter(isMultiMaster)
-    const spans = spansOf(this.all)
+      }),
+    )
+    const before = both.filter((_, i) => sorted[i]!.state !== 'arriving')
+    const after = both.filter((_, i) => sorted[i]!.state !== 'leaving')
+    this.all = both.filter((each) => after.includes(each) || after.every(({ prefix }) => prefix !== each.prefix))
+    this.multiMaster = both.filter(isMultiMaster)
+    const spans = spansOf(both, keyMove && { ...keyMove, before, after })
     this.#spans = spans
+    this.move = keyMove && this.#moveOf(keyMove, before, after)
+    this.held = keyMove?.window && new HeldKeys(keyMove.window)
+    this.#requested = spans.map((span) => this.#asRequested(span))
     this.#firstSpans = Int32Array.from({ length: 256 }, (_, byte) =>
       spanOf(spans, Uint8Array.of(byte), 0, 1, 0, spans.length - 1),
     )
@@ -73,7 +112,52 @@ export class BucketTable {
       return next === undefined ? spans.length - 1 : spans[next]!.gte[0] === byte + 1 ? next - 1 : next
     })
     const created = prefixes.filter(({ state }) => state !== 'creating')
-    this.stored = created.length === prefixes.length ? this : new BucketTable({ prefixes: created, buckets })
+    this.stored =
+      created.length === prefixes.length
+        ? this
+        : new BucketTable({ prefixes: created, buckets, ...(keyMove && { keyMove }) })
+  }
+
+  #moveOf(move: KeyMove, before: readonly KeyBucket[], after: readonly KeyBucket[]): TableMove {
+    const { prefix } = move
+    const [source, target] = [before, after].map(
+      (buckets) => buckets.find((each) => each.prefix === prefix) ?? parentOf(buckets, prefix),
+    )
+    const ranges = Object.groupBy(this.#ownSpans(prefix), ({ gte }) => (isLeft(move, keyName(gte)) ? 'left' : 'moved'))
+    return { ...move, source, target, leftRanges: joined(ranges.left ?? []), movedRanges: joined(ranges.moved ?? []) }
+  }
+
+  #asRequested({ gte, bucket }: KeySpan): KeyBucket | undefined {
+    const { move, held } = this
+    if (!move?.leftRanges.some((range) => isInRange(gte, range))) return bucket
+    const { prefix, target } = move
+    const strong = { prefix, bytes: Buffer.from(prefix), multiMaster: '', replication: undefined, ttlMs: 0, since: 0 }
+    const source: KeyBucket = bucket ?? { ...strong, state: 'active' }
+    if (held?.phase === 'closed' && held.has(gte)) return { ...source, state: 'closed' }
+    return isMultiMaster(target) && !isMultiMaster(source) ? { ...source, movesTo: target } : source
+  }
+
+  /** Returns the keys with the prefix, except those of nested buckets. */
+  ownRanges(prefix: string): KeyRange[] {
+    return joined(this.#ownSpans(prefix))
+  }
+
+  #ownSpans(prefix: string): KeySpan[] {
+    const spans = this.spansIn(rangeUnder(Buffer.from(prefix)))
+    return spans.filter(({ bucket }) => (bucket?.prefix.length ?? 0) <= prefix.length)
+  }
+
+  /** Whether the key is part of the move, whichever store has it now. */
+  isMoving(key: Uint8Array): boolean {
+    return this.#movingRanges.some((range) => isInRange(key, range))
+  }
+
+  isMovingIn(range: KeyRange): boolean {
+    return this.#movingRanges.some((each) => overlaps(each, range))
+  }
+
+  get #movingRanges(): KeyRange[] {
+    return this.move === undefined ? [] : [...this.move.leftRanges, ...this.move.movedRanges]
   }
 
   named(prefix: string): KeyBucket | undefined {
@@ -82,10 +166,10 @@ export class BucketTable {
 
   /** Returns the bucket of a stored key, or `undefined` if the key is strong and has no bucket. */
   of(key: Uint8Array, start = 0, end: number = key.length): KeyBucket | undefined {
-    if (start === end) return this.#spans[0]!.bucket
+    if (start === end) return this.#requested[0]
     const first = this.#firstSpans[key[start]!]!
     const last = this.#lastSpans[key[start]!]!
-    return this.#spans[first === last ? first : spanOf(this.#spans, key, start, end, first, last)]!.bucket
+    return this.#requested[first === last ? first : spanOf(this.#spans, key, start, end, first, last)]
   }
 
   /** Returns the key's multi-master bucket, or `undefined` if the key is strong. */
@@ -114,19 +198,36 @@ export class BucketTable {
   }
 }
 
-/** Describes which store has which keys. */
+/** Describes which store has which keys, except for how far a move has got. */
 export function storeLayoutOf(table: BucketTable | undefined): string {
   const all = table?.all ?? []
-  return JSON.stringify(all.filter((each) => changesStore(all, each)).map((each) => [each.prefix, each.multiMaster]))
+  const stores = all.filter((each) => changesStore(all, each)).map((each) => [each.prefix, each.multiMaster])
+  return JSON.stringify([stores, table?.move && [table.move.prefix, table.move.source?.multiMaster]])
 }
 
-function spansOf(buckets: readonly KeyBucket[]): KeySpan[] {
+/** Like `storeLayoutOf`, for the keys of a range. */
+export function storeLayoutIn(table: BucketTable | undefined, range: KeyRange): string {
+  const byStore = Object.groupBy(table?.spansIn(range) ?? [], ({ bucket }) => bucket?.multiMaster ?? '')
+  const textOf = ({ gte, lt }: KeyRange): (string | undefined)[] => [keyName(gte), lt && keyName(lt)]
+  return JSON.stringify(
+    Object.entries(byStore).flatMap(([name, spans]) => (name ? [name, joined(spans!).map(textOf)] : [])),
+  )
+}
+
+/** A move, with the buckets that apply to the keys in its source and in its target. */
+type SpanMove = KeyMove & Record<'before' | 'after', readonly KeyBucket[]>
+
+function spansOf(buckets: readonly KeyBucket[], move?: SpanMove): KeySpan[] {
   const bounds = [rangeUnder(new Uint8Array()), ...buckets.map(({ bytes }) => rangeUnder(bytes)), ...reservedRanges]
     .flatMap(({ gte, lt }) => (lt === undefined ? [gte] : [gte, lt]))
+    .concat(move === undefined ? [] : boundsOfMove(move))
     .sort(compareBytes)
     .filter((bound, i, all) => i === 0 || compareBytes(all[i - 1]!, bound) !== 0)
   // Of the prefixes that a key has, the longest sorts last.
-  const bucketOf = (key: Uint8Array) => buckets.findLast(({ bytes }) => comparePrefix(key, 0, key.length, bytes) === 0)
+  const bucketOf = (key: Uint8Array) =>
+    (move?.[isLeft(move, keyName(key)) ? 'before' : 'after'] ?? buckets).findLast(
+      ({ bytes }) => comparePrefix(key, 0, key.length, bytes) === 0,
+    )
   return bounds.map((gte, i) => ({ gte, lt: bounds[i + 1], bucket: isReserved(gte) ? undefined : bucketOf(gte) }))
 }
 
@@ -162,8 +263,7 @@ export const bucketLabel = ({ prefix }: Pick<KeyBucket, 'prefix'>): string =>
   prefix === '' ? 'default bucket' : `bucket ${JSON.stringify(prefix)}`
 
 /** Ends the errors of requests that need a strong bucket. */
-export const strongBucketAdvice =
-  'give such keys a strong bucket with "caskade bucket put PREFIX --kind strong", for a prefix that has no keys yet'
+export const strongBucketAdvice = 'give such keys a strong bucket with "caskade bucket put PREFIX --kind strong"'
 
 /** The other way out for Redis clients. The package and HTTP reach only database 0. */
 export const databaseAdvice = 'use one of the Redis databases 1 to 15, which are always strong, but have no indexes'
@@ -180,4 +280,10 @@ export const needsStrongError = (what: string, bucket: KeyBucket, alternative?: 
   new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage(what, bucket, alternative))
 
 export const bucketChangingError = (bucket: Pick<KeyBucket, 'prefix'>): RequestError =>
-  new RequestError('CASKADE_UNAVAILABLE', `the ${bucketLabel(bucket)} is being created or deleted: try again`)
+  new RequestError('CASKADE_UNAVAILABLE', `the ${bucketLabel(bucket)} is being changed: try again`)
+
+export const pausedByMoveError = (what: string, move: KeyMove): RequestError =>
+  new RequestError(
+    'CASKADE_UNAVAILABLE',
+    `${what} must wait while the keys of the ${bucketLabel(move)} are moving: try again after the move`,
+  )

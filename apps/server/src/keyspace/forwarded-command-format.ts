@@ -49,6 +49,7 @@ export const commandKind = {
   memberPage: 24,
   reservation: 25,
   pipeline: 26,
+  moveWrite: 27,
 } as const
 
 /** Flag in the database byte of a forwarded script: the last argument is the name of the user who runs the script. */

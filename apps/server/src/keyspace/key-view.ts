@@ -4,12 +4,13 @@ import {
   type BorrowedRecord,
   databasePrefixes,
   type Entry,
+  isOfCollection,
   type RecordLoader,
   valueTag,
   type WriteOptions,
 } from '@caskade/engine'
 import { type Batches, bufferOf, prefetchPrefixed, tagIs } from '@caskade/engine/internal'
-import { type BucketTable, bucketChangingError, type MultiMasterBucket } from './bucket-table.js'
+import { type BucketTable, bucketChangingError, type MultiMasterBucket, needsStrongError } from './bucket-table.js'
 import { isJson } from './json-scanner.js'
 import { keyName, storedKey } from './keys.js'
 
@@ -109,7 +110,7 @@ class KeyView implements PartitionStore {
     const key = this.database === 0 ? source : storedKey(this.database, source, start, end)
     const keyStart = key === source ? start : 0
     const keyEnd = key === source ? end : key.length
-    const ttlMs = this.#checkBucket(key, keyStart, keyEnd)
+    const ttlMs = this.#checkBucket(key, keyStart, keyEnd, tag)
     if (this.script !== undefined) this.script.writtenBytes += writeBytes + keyEnd - keyStart + valueEnd - valueStart
     if (this.recorder !== undefined && tagIs.listed(tag)) {
       const isNew = this.recorder.readsBeforePut && this.#isMissing(key, keyStart, keyEnd)
@@ -178,12 +179,13 @@ class KeyView implements PartitionStore {
 
   /**
    * Returns the default TTL of the key's bucket in milliseconds, or 0 for none. Throws if the bucket is multi-master,
-   * or is being created or deleted.
+   * or is being changed. `tag` is that of a put.
    */
-  #checkBucket(source: Uint8Array, start: number, end: number): number {
+  #checkBucket(source: Uint8Array, start: number, end: number, tag = 0): number {
     const bucket = this.buckets?.of(source, start, end)
     if (bucket === undefined) return 0
     if (bucket.replication !== undefined || bucket.state !== 'active') throw bucketChangingError(bucket)
+    if (bucket.movesTo !== undefined && isOfCollection(tag)) throw needsStrongError('A collection', bucket.movesTo)
     return bucket.ttlMs
   }
 

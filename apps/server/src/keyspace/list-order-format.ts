@@ -11,6 +11,19 @@ export type ListOrder = 'key' | 'store' | StorePlace
 export type StorePlace = number
 export const strongPlace: StorePlace = -1
 
+/** A place and the number of a key move share the 5 digits of a cursor's head. */
+const [placesPerMove, moveCount] = [512, 190]
+
+/** Adds the number of the latest move of the listed keys to a place. */
+export const withMove = (place: StorePlace, move: number): StorePlace =>
+  move === 0 ? place : place + placesPerMove * (1 + (move % moveCount))
+
+export const placeIn = (order: StorePlace): StorePlace => ((order + 1) % placesPerMove) - 1
+
+/** Undoes `withMove`. Returns `undefined` if `order` has the number of another move. */
+export const placeAfterMove = (order: StorePlace, move: number): StorePlace | undefined =>
+  withMove(placeIn(order), move) === order ? placeIn(order) : undefined
+
 /** Returns the head of a cursor: docs/internals/cluster/range-jobs.md#list-order-format. */
 export function encodeOrder(order: ListOrder): string {
   if (order === 'store') return ''

@@ -32,6 +32,8 @@ export interface CommandContext {
   readonly partition?: number
   /** The number of partitions in the cluster. Undefined if this node cannot join a cluster. */
   readonly partitionCount?: number | undefined
+  /** Set only at a leader. */
+  readonly localMember?: Partial<Pick<LocalMember, 'partitionCount' | 'hasMovedSince'>> | undefined
 }
 
 /** The context of commands that run at a partition's leader. One object is reused for all commands. */
@@ -46,9 +48,13 @@ export class LeaderContext implements CommandContext {
   readonly collections: CollectionDeps
   partition = 0
   readonly partitionCount: number | undefined
+  readonly localMember: CommandContext['localMember']
 
   constructor(
-    node: Pick<CommandContext, 'time' | 'valueBytesMax' | 'counters' | 'scripts' | 'collections' | 'partitionCount'>,
+    node: Pick<
+      CommandContext,
+      'time' | 'valueBytesMax' | 'counters' | 'scripts' | 'collections' | 'partitionCount' | 'localMember'
+    >,
   ) {
     this.time = node.time
     this.valueBytesMax = node.valueBytesMax
@@ -56,6 +62,7 @@ export class LeaderContext implements CommandContext {
     this.scripts = node.scripts
     this.collections = node.collections
     this.partitionCount = node.partitionCount
+    this.localMember = node.localMember
   }
 
   /** Prepares this context for the next command, and resets the leader's time budget. */

@@ -130,7 +130,7 @@ export class CommandRequest implements Request {
     return accessOf(this.command, this.args)
   }
 
-  bucketProblem(bucket: MultiMasterBucket, hasStrongKeys: boolean): string | undefined {
+  bucketProblem(bucket: MultiMasterBucket, hasStrongKeys: boolean, areMoving: boolean): string | undefined {
     const { name, script, recordSpec, merge } = this.command
     const { transaction, inExecOrScript, isOnOneKey } = this.#source
     const hasSeveralKeys = script !== undefined && this.keyCount > 1 && this.lockedKeys().length > 1
@@ -143,7 +143,9 @@ export class CommandRequest implements Request {
         ? undefined
         : needsStrongMessage(`${name.toUpperCase()} in MULTI or a script`, bucket, databaseAdvice)
     if (this.access === undefined) return needsStrongMessage(name.toUpperCase(), bucket, databaseAdvice)
-    if (!hasStrongKeys || merge !== undefined) return undefined
+    // Both kinds accept MSET, so a move must not make it fail.
+    if (!hasStrongKeys || merge !== undefined || (areMoving && name === 'mset' && this.args.count % 2 === 1))
+      return undefined
     return (
       `${name.toUpperCase()} cannot combine keys of a strong bucket and of the multi-master ` +
       `${bucketLabel(bucket)}: split it`

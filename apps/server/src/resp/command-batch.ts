@@ -3,8 +3,9 @@ import type { FoundValue } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { CommandArguments } from '../keyspace/command-arguments.js'
 import { keyHash } from '../keyspace/keys.js'
-import type { Command } from '../redis/command.js'
+import { type Command, findCommand } from '../redis/command.js'
 import { hasFirstKey, PipelinePrefetch } from '../redis/command-prefetch.js'
+import { isCommandHeld } from '../redis/execution/held-commands.js'
 import type { Pipeline } from '../redis/execution/pipeline-group.js'
 import { featuresOf } from '../redis/sessions/fast-paths.js'
 import type { Session } from '../redis/sessions/session.js'
@@ -101,6 +102,19 @@ export class CommandBatch implements Pipeline {
         this.#positions[i] = this.#prefetch.add(store, command, args, database)
     }
     this.#prefetch.run(store, strong === undefined)
+  }
+
+  /**
+   * Shortens the batch to the commands before the first that must wait for the window of a key move. Returns whether
+   * there is one.
+   */
+  endBeforeHeld(session: Session): boolean {
+    const first = this.commands.findIndex(
+      (command, i) =>
+        i < this.count && isCommandHeld(session, findCommand(session.node, this.args[i]!, command), this.args[i]!),
+    )
+    if (first >= 0) this.count = first
+    return first >= 0
   }
 
   /** Call it before a fast path is tried, and again once a command has been dispatched. */

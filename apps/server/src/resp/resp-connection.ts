@@ -412,13 +412,16 @@ export class RespConnection implements SessionLink {
     this.#submittedWrites = 0
     let ran = 0
     let isStopped = false
-    let subscribing: Promise<unknown> | undefined
+    /** What the next command waits for: its subscriptions, or the window of a key move. */
+    let awaited: Promise<unknown> | undefined
+    const mayHold = localMember.buckets?.held !== undefined && !session.deadline.isOverdue
     while (!isStopped) {
       parser.unauthenticated = !session.authenticated
       let start = parser.frameStart
       const parsed = batch.fill(parser, bytes, end)
       batch.prepare(session, localMember)
       batch.readFeatures(session)
+      const isHeld = mayHold && batch.endBeforeHeld(session)
       for (let i = 0; i < batch.count; start = batch.ends[i++]!) {
         if (this.#redirects !== undefined) this.#redirects.commandBytes = batch.ends[i]! - start
         const isFull = replies.count >= this.#submittedMax || replies.bytes > submittedBytesMax || replies.hasBarrier
@@ -426,7 +429,7 @@ export class RespConnection implements SessionLink {
         if (session.tracking !== undefined && replies.count === 0) {
           this.#writeInvalidations()
           replies.heldFrom = out.length
-          if (mustSubscribe) subscribing = subscribeAhead(session, batch, i)
+          if (mustSubscribe) awaited = subscribeAhead(session, batch, i)
         }
         const maySubmit = !isFull && !mustSubscribe && ran++ < commandsInARowMax
         const grouped = maySubmit ? this.#submitTogether(i, now) : 0
@@ -466,6 +469,11 @@ export class RespConnection implements SessionLink {
         isStopped = true
         break
       }
+      if (isHeld && !isStopped) {
+        parser.rewind(start)
+        isStopped = true
+        if (replies.count === 0) awaited = localMember.windowEnded(session.deadline)
+      }
       if (isStopped || parsed === 'more') break
       if (parsed !== 'broken') continue
       if (replies.count === 0) {
@@ -484,7 +492,7 @@ export class RespConnection implements SessionLink {
     // Wait for the commands in flight. Pausing the socket is unnecessary, because the client usually sends nothing more
     // until it has their replies.
     if (replies.count > 0) this.#waiting = true
-    else if (subscribing !== undefined) this.#waitWithoutPausing(Promise.all([subscribing, wait]))
+    else if (awaited !== undefined) this.#waitWithoutPausing(Promise.all([awaited, wait]))
     else if (wait !== undefined || hasMore) this.#wait(wait ?? nextTurn())
   }
 

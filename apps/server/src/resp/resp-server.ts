@@ -186,7 +186,7 @@ export class RespServer {
       scripts: forCommands.scripts,
       collections: forCommands.collections,
       partitionCount: forCommands.partitionCount,
-      leaderContext: new LeaderContext(forCommands),
+      leaderContext: new LeaderContext({ ...forCommands, localMember: router.localMember }),
       backups: options.backups ?? new Backups({ store, clock: machineClock }),
       gate,
       disks: options.disks,

@@ -163,7 +163,9 @@ export class StringRun {
     const args = this.#batch.args[index]!
     const start = args.start(1)
     const end = args.end(1)
-    if (partition < 0 || localMember!.buckets?.multiMasterOf(args.bytes, start, end) !== undefined) return 'unknown'
+    if (partition < 0) return 'unknown'
+    const bucket = localMember!.buckets?.of(args.bytes, start, end)
+    if (bucket !== undefined && (bucket.replication !== undefined || bucket.state === 'closed')) return 'unknown'
     const view = localMember!.node.strong!.readNow(partition, args.bytes, start, end, now)
     if (view === undefined) return 'unknown'
     return value !== 'absent' && value.expiresAt !== 0 && value.expiresAt <= view.nowMs ? 'absent' : value

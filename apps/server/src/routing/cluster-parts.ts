@@ -34,6 +34,7 @@ export interface ClusterParts {
   readonly bucketPages: BucketPages
   readonly listing: BucketListing
   readonly bucketIndexes: BucketIndexes
+  readonly conditionalLeader: ConditionalLeader
   readonly conditionalWrites: ConditionalWrites
   readonly readOnlyCommands: ReadOnlyCommands
   readonly bucketSettings: BucketSettingsWriter
@@ -86,6 +87,7 @@ export function wireCluster(options: MemberOptions): ClusterParts {
     bucketPages,
     listing,
     bucketIndexes,
+    conditionalLeader,
     conditionalWrites,
     readOnlyCommands,
     bucketSettings,

@@ -81,7 +81,8 @@ const requests: [request: string, response: RegExp, deployments?: string[]][] = 
   ['CASKADE.DUMP ', /k1/],
   ['GET /kv?prefix=a', /"items":\[\]/],
   ['GET /status', /keysEstimate/],
-  ['PUT /buckets/k {"kind":"multi-master"}', /would make it unreadable/, ['alone', 'leader']],
+  ['CASKADE.BACKUP BUCKET k {"kind":"multi-master"}', /would make it unreadable/, ['alone', 'leader']],
+  ['POST /bucket-plans {"prefix":"k","settings":{"kind":"multi-master"}}', /"keys":32000/, ['alone', 'leader']],
 ]
 
 describe.each(['alone', 'leader', 'bitcask'])('%s', (deployment) => {

@@ -1,7 +1,7 @@
 import type { Level } from '@caskade/cluster/internal'
-import type { Entry, Store } from '@caskade/engine'
+import { type Entry, type Store, slotOfKey } from '@caskade/engine'
 import { Collector, type MemberPage, type Runtime, realRuntime } from '@caskade/engine/internal'
-import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
+import { bucketChangingError, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { encodeMembersRead, memberPageIn, readWithMembers } from '../keyspace/collection-read.js'
 import { checkConditions } from '../keyspace/condition.js'
 import { Effects } from '../keyspace/effects.js'
@@ -16,6 +16,7 @@ import { type FailedCondition, type Operation, unobserved, withoutValue } from '
 import { RequestError } from '../keyspace/request-error.js'
 import { LimitedBuckets } from './buckets/limited-buckets.js'
 import type { ClusterParts } from './cluster-parts.js'
+import { BucketMoves } from './database/bucket-moves.js'
 import { NodeEnv } from './database/node-env.js'
 import { NodeEviction } from './database/node-eviction.js'
 import { NodeHistory } from './database/node-history.js'
@@ -35,13 +36,13 @@ import {
   type WriteResult,
 } from './multi-master-route.js'
 import type { KeyObserver } from './request/key-observer.js'
-import type { CountedKeys, RangeWatcher } from './request/key-selection.js'
+import { type CountedKeys, type KeySelection, type RangeWatcher, reportTo } from './request/key-selection.js'
 import { LargeInputs, largeInputsBytes } from './request/large-inputs.js'
 import { atQuorum, OperationsRequest, type Request } from './request/request.js'
 import { bucketAt, refusalOf } from './request/request-refusal.js'
 import type { Arrival, Deadline } from './request/request-timeouts.js'
 import { responseTooLarge } from './request/response-limits.js'
-import { ConvertingSink, type ResultSink, resultFrom } from './request/result-sink.js'
+import { ConvertingSink, type ResultSink, resultFrom, settleWith } from './request/result-sink.js'
 import { Traffic } from './request/traffic.js'
 import type { Consistency, OperationsResult, Requester, Route } from './route.js'
 import { StandaloneRoute } from './standalone-route.js'
@@ -125,7 +126,6 @@ export class Router {
       onError: (error) => onWarning?.('keys-not-evicted', error),
       onPolicyWarning: (message) => onWarning?.('lfu-runs-as-lru', new Error(message)),
     })
-    this.buckets = new LimitedBuckets(this.env, clusterParts)
     this.effects = clusterParts?.leader.effects ?? new Effects()
     this.history = new NodeHistory(this.env, localMember)
     this.#standalone = new StandaloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
@@ -142,6 +142,8 @@ export class Router {
         observer,
         jobs: jobs!,
       })
+    const bucketMoves = clusterParts && new BucketMoves({ ...clusterParts, env: this.env.cluster!, keys: this })
+    this.buckets = new LimitedBuckets(this.env, bucketMoves && { localMember: localMember!, bucketMoves })
   }
 
   /** Installs the Redis command layer. Call it once, before the first request. */
@@ -206,6 +208,21 @@ export class Router {
     if (traffic.isWatched) for (const { key } of request.operations) if (traffic.shouldSample()) traffic.sample(key)
   }
 
+  /** Returns a promise if a request for these keys must wait for the window of a move. It rejects at the deadline. */
+  #whileHeld(items: readonly { readonly key: Uint8Array }[], deadline?: Deadline): Promise<void> | undefined {
+    const localMember = this.localMember!
+    const { held } = localMember.buckets ?? {}
+    if (held === undefined || !items.some(({ key }) => held.has(key))) return undefined
+    const until = deadline ?? localMember.timeouts.deadline()
+    if (this.runtime.nowMs() >= until.atMs) return Promise.reject(bucketChangingError(localMember.buckets!.move!))
+    return localMember.windowEnded(until).then(() => this.#whileHeld(items, until))
+  }
+
+  /** Whether a move has a window, for which some requests must wait. */
+  get #isHolding(): boolean {
+    return this.localMember?.buckets?.held !== undefined
+  }
+
   /** Reads one record. It may throw instead of calling `sink`. */
   submitRead(
     key: Buffer,
@@ -214,6 +231,12 @@ export class Router {
     sink: ResultSink<BucketEntry | undefined>,
     arrival?: Arrival,
   ): void {
+    const held = this.#isHolding && this.#whileHeld([{ key }], arrival?.deadline)
+    if (held)
+      return void settleWith(
+        sink,
+        held.then(() => this.read(key, quorum, requester)),
+      )
     this.#admit(new OperationsRequest([withoutValue('get', key)]), requester)
     const bucket = this.multiMasterOf(key)
     if (bucket === undefined) this.route.readOne(key, this.#consistencyOf(quorum, [key]), requester, sink, arrival)
@@ -249,6 +272,7 @@ export class Router {
   async readMemberPage(read: MemberPageRead): Promise<MemberPage | undefined> {
     const { key } = read
     const { localMember } = this
+    if (this.#isHolding) await this.#whileHeld([read])
     const refusal = this.refusal(new OperationsRequest([withoutValue('get', key)]))
     if (refusal !== undefined) throw refusal
     if (localMember?.isClustered !== true) return memberPageIn(this.store, read)
@@ -272,7 +296,9 @@ export class Router {
     requester: Requester,
     isAtomic: boolean,
   ): Promise<(BucketEntry | undefined)[]> {
-    this.#admit(new OperationsRequest(keys.map((key) => withoutValue('get', key))), requester)
+    const reads = keys.map((key) => withoutValue('get', key))
+    if (this.#isHolding) await this.#whileHeld(reads)
+    this.#admit(new OperationsRequest(reads), requester)
     const buckets = keys.map((key) => this.multiMasterOf(key))
     const strongKeys = keys.filter((_, i) => buckets[i] === undefined)
     if (strongKeys.length === keys.length) return this.#readStrong(keys, quorum, requester, isAtomic)
@@ -315,6 +341,12 @@ export class Router {
     sink: ResultSink<WriteResult>,
     arrival?: Arrival,
   ): void {
+    const held = this.#isHolding && this.#whileHeld([input], arrival?.deadline)
+    if (held)
+      return void settleWith(
+        sink,
+        held.then(() => this.write(input, quorum, requester)),
+      )
     const operation = requester.context === undefined ? input : { ...input, context: contextFrom(requester.context) }
     const request = new OperationsRequest([operation])
     this.#admit(request, requester)
@@ -347,6 +379,7 @@ export class Router {
     token?: Buffer,
   ): Promise<OperationsResult> {
     if (operations.length === 0) return { failed: [], version: 0, records: [] }
+    if (this.#isHolding) await this.#whileHeld(operations)
     const request = new OperationsRequest(operations, true, token)
     this.#admit(request, requester)
     for (const operation of operations) this.#checkStrong(operation, quorum, operation.key)
@@ -363,6 +396,7 @@ export class Router {
     requester: Requester,
     mode: PutMode = 'add',
   ): Promise<OperationsResult> {
+    if (this.#isHolding) await this.#whileHeld(operations)
     this.#admit(new OperationsRequest(operations), requester)
     const strong: number[] = []
     const byKey = new Map<string, KeyOperations>()
@@ -408,6 +442,25 @@ export class Router {
 
   /** Counts the selected keys in all buckets. */
   async count(keys: CountedKeys, watcher: RangeWatcher = {}): Promise<number> {
+    const lastMove = (): number | undefined => (this.clusterParts ? this.clusterParts.listing.lastMoveOf(keys) : 0)
+    const before = lastMove()
+    if (before !== undefined) {
+      const count = await this.#countByStore(keys, watcher)
+      if (lastMove() === before) return count
+    }
+    // A moving key may be in both stores, or pass from one that is counted later to one that was counted earlier.
+    const { slot, partitions, ...range } = keys
+    let count = 0
+    await this.visit({ ...range, ...(partitions && { partitions }) }, ({ key }) => {
+      const found = Number(slot === undefined || slot === slotOfKey(key, 0, key.length))
+      count += found
+      reportTo(watcher, found)
+      return true
+    })
+    return count
+  }
+
+  async #countByStore(keys: CountedKeys, watcher: RangeWatcher): Promise<number> {
     const count = this.clusterParts?.listing.hasStrongKeys(keys) === false ? 0 : await this.route.count(keys, watcher)
     return this.localMember?.buckets === undefined ? count : count + (await this.multiMaster!.count(keys, watcher))
   }
@@ -419,16 +472,37 @@ export class Router {
     if (buckets.length === 0) this.#checkStrong(deletion, quorum, undefined)
     for (const bucket of buckets) checkedWrites(deletion, bucket, quorum)
     const keys = { database: 0, prefix }
-    if (this.clusterParts?.listing.hasStrongKeys(keys) !== false) await this.route.deleteKeys(keys, watcher)
-    this.garbage.wake()
-    await this.multiMaster?.clear({ prefix }, quorum, watcher)
+    await this.#clearInPasses(keys, async () => {
+      if (this.clusterParts?.listing.hasStrongKeys(keys) !== false) await this.route.deleteKeys(keys, watcher)
+      this.garbage.wake()
+      await this.multiMaster?.clear({ prefix }, quorum, watcher)
+    })
+  }
+
+  /**
+   * Runs `pass`, which clears one store after the other. During a move, keys can escape it only from the source to the
+   * target, so a second pass finds them.
+   */
+  async #clearInPasses(keys: KeySelection, pass: () => Promise<void>): Promise<void> {
+    if (this.clusterParts === undefined) return pass()
+    const { listing, localMember } = this.clusterParts
+    const stateOf = (): number | string =>
+      listing.lastMoveOf(keys) ?? `${localMember.buckets!.move!.source?.multiMaster}`
+    for (let state = stateOf(), passes = 1; ; passes++) {
+      await pass()
+      if (this.#isHolding) await localMember.windowEnded(localMember.timeouts.deadline())
+      if (stateOf() !== state) [state, passes] = [stateOf(), 0]
+      else if (typeof state === 'number' || passes === 2) return
+    }
   }
 
   /** Deletes all records of one database, or of all databases if `database` is `undefined`. */
   async clear(database: number | undefined, deadline?: Deadline): Promise<void> {
-    await this.route.clear(database, deadline)
-    this.garbage.wake()
-    await this.multiMaster?.clear({ database }, {}, {})
+    await this.#clearInPasses({ database }, async () => {
+      await this.route.clear(database, deadline)
+      this.garbage.wake()
+      await this.multiMaster?.clear({ database }, {}, {})
+    })
   }
 
   /** Deletes the ranges in one atomic write. Returns false, without deleting anything, if that is not possible. */

@@ -61,6 +61,14 @@ export class SimulatedMember extends NodeRequests {
 
   async beginCluster(): Promise<void> {}
 
+  async syncState(): Promise<void> {
+    // The model fsyncs for metadata, even while it defers other fsyncs.
+    this.replicaStore!.putMeta('synced', new Uint8Array())
+    const { ticket } = this.replicaStore!
+    this.replicaStore!.sync()
+    while (this.replicaStore!.durableTicket < ticket) await this.runtime.sleep(1)
+  }
+
   spaceReport(): object {
     return {}
   }

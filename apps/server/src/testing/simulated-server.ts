@@ -23,6 +23,7 @@ import { errorReply } from '../redis/error-replies.js'
 import { blockingMs } from '../redis/execution/blocking/waiter.js'
 import { Waiters } from '../redis/execution/blocking/waiters.js'
 import { forwardedKeys } from '../redis/execution/forwarded-request.js'
+import { isCommandHeld } from '../redis/execution/held-commands.js'
 import { commandRunner, leaderServices } from '../redis/execution/leader-commands.js'
 import { PartitionReplies } from '../redis/execution/partition-replies.js'
 import { prepareAtQuorum } from '../redis/execution/quorum-command.js'
@@ -331,6 +332,7 @@ export class SimulatedServer {
       new Map(),
       queued.map(({ args }) => encodeRedisCommand(2, 0, args)),
     )
+    if (this.#parts.localMember.buckets?.held !== undefined) await this.#whileHeld(queued)
     const key = multiMasterKeyOf(this.#node, queued)
     if (key !== undefined)
       return decodeReplies(await runOnOneKey(new Session(0, this.#node, noConnection), key, queued, command))
@@ -360,6 +362,15 @@ export class SimulatedServer {
     return error
   }
 
+  /** Waits for the window of a key move, as `RespConnection` does. */
+  async #whileHeld(commands: readonly { command: Command; args: CommandArguments }[]): Promise<void> {
+    const { localMember } = this.#parts
+    const session = new Session(0, this.#node, noConnection)
+    const deadline = localMember.timeouts.deadline()
+    const isHeld = () => commands.some(({ command, args }) => isCommandHeld(session, command, args))
+    while (isHeld() && localMember.runtime.nowMs() < deadline.atMs) await localMember.windowEnded(deadline)
+  }
+
   #replyAtQuorum(command: Command, args: CommandArguments, pipeline: KeyPipeline = {}): Promise<string> {
     const session = new Session(0, this.#node, noConnection)
     const refusal = keyRefusal(session, command, args)
@@ -379,9 +390,11 @@ export class SimulatedServer {
     const args = argumentsOf(argv)
     const command = findCommand(this.#node, args)!
     const timeoutMs = blockingMs(command, args)
-    const [keyAt] = keyIndexes(command, args)
-    if (keyAt !== undefined && this.router.multiMasterOf(args.view(keyAt)) !== undefined)
-      return this.#replyAtQuorum(command, args, pipeline)
+    if (this.#parts.localMember.buckets?.held !== undefined) await this.#whileHeld([{ command, args }])
+    const areMultiMaster = keyIndexes(command, args).map((at) => this.router.multiMasterOf(args.view(at)) !== undefined)
+    if (this.#parts.localMember.buckets?.move !== undefined && new Set(areMultiMaster).size > 1)
+      return '-TRYAGAIN only a real connection splits a command by the kinds of its keys\r\n'
+    if (areMultiMaster[0]) return this.#replyAtQuorum(command, args, pipeline)
     if (timeoutMs === undefined) {
       const keys = lockedKeys([{ command, args, database: 0 }])
       const bytes = encodeRedisCommand(2, 0, args)

@@ -29,12 +29,16 @@ export function applyPrefixStep(topology: Topology, change: PrefixStep): Topolog
     return next.length === 0 ? rest : { ...rest, prefixes: next }
   }
   if (change.step === 'end') {
-    if (found?.since !== change.since || found.state === 'active') return topology
+    if (found?.since !== change.since || found.state === 'active' || isMoving(found)) return topology
     return change.stays ? replaced({ ...found, state: 'active' }) : replaced()
   }
   if (found === undefined)
     throw new ChangeRefusal('CASKADE_NO_SUCH_BUCKET', `there is no bucket ${JSON.stringify(change.prefix)}`)
-  if (change.step === 'expire') return replaced({ ...found, ttlMs: change.ttlMs })
+  if (change.step === 'expire') {
+    const { ttlMs } = change
+    return { ...rest, prefixes: prefixes.map((each) => (each.prefix === found.prefix ? { ...each, ttlMs } : each)) }
+  }
+  if (isMoving(found)) refuseBesideChange(prefixes, found.prefix)
   if (found.state !== 'active') return topology
   refuseBesideChange(prefixes, found.prefix)
   if (!changesStore(prefixes, found)) return replaced()
@@ -43,17 +47,21 @@ export function applyPrefixStep(topology: Topology, change: PrefixStep): Topolog
 
 /** Whether the bucket keeps its keys in another store than its parent. All strong buckets share one store. */
 export const changesStore = (
-  buckets: readonly BucketPrefix[],
+  buckets: readonly Pick<BucketPrefix, 'prefix' | 'multiMaster'>[],
   { prefix, multiMaster }: Pick<BucketPrefix, 'prefix' | 'multiMaster'>,
 ): boolean => multiMaster !== (parentOf(buckets, prefix)?.multiMaster ?? '')
 
-/** An unfinished creation or deletion searches for certain keys in a certain store, so neither may change meanwhile. */
-function refuseBesideChange(prefixes: readonly BucketPrefix[], prefix: string): void {
+const isMoving = ({ state }: BucketPrefix): boolean => state === 'leaving' || state === 'arriving'
+
+/** An unfinished change searches for certain keys in a certain store, so neither may change meanwhile. */
+export function refuseBesideChange(prefixes: readonly BucketPrefix[], prefix: string): void {
   const other = prefixes.find((each) => each.state !== 'active' && prefixesOverlap(each.prefix, prefix))
   if (other !== undefined)
     throw new ChangeRefusal(
       'CASKADE_MOVE_CONFLICT',
-      `the bucket ${JSON.stringify(other.prefix)} is being created or deleted: try again`,
+      isMoving(other)
+        ? `the keys of the bucket ${JSON.stringify(other.prefix)} are moving: wait until that has ended`
+        : `the bucket ${JSON.stringify(other.prefix)} is being created or deleted: try again`,
     )
 }
 
@@ -74,7 +82,7 @@ function create(topology: Topology, prefix: string, ttlMs: number, options: Buck
  * `Bucket` exists after a prefix was deleted: it stays in the topology, so that anti-entropy and tombstone collection
  * can finish there.
  */
-function emptyBucket(topology: Topology, options: BucketOptions): [Topology, name: string] {
+export function emptyBucket(topology: Topology, options: BucketOptions): [Topology, name: string] {
   checkOptions(topology, options)
   const settings = ({ n, r, w, resolution }: BucketOptions) => JSON.stringify([n, r, w, resolution])
   const used = new Set(topology.prefixes?.map(({ multiMaster }) => multiMaster))

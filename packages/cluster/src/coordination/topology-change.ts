@@ -6,6 +6,7 @@ import { type SetCatalog, setCatalog } from './catalog-change.js'
 import { type ChangeOutcome, ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
 import { type GiveUp, giveUp } from './give-up-changes.js'
+import { applyKeyMoveChange, type KeyMoveChange } from './key-move-changes.js'
 import {
   join,
   leave,
@@ -48,6 +49,7 @@ export type TopologyChange =
   | { readonly type: 'createBucket'; readonly name: string; readonly options: BucketOptions }
   | { readonly type: 'alterBucket'; readonly name: string; readonly options: Partial<BucketOptions> }
   | ({ readonly type: 'prefix' } & PrefixStep)
+  | KeyMoveChange
   | { readonly type: 'setVoters'; readonly voters: readonly MemberNumber[] }
   /** With `raisesBuckets`, each multi-master bucket whose `n` is below the replication factor is raised to it. */
   | { readonly type: 'setSettings'; readonly settings: Partial<Settings>; readonly raisesBuckets?: boolean }
@@ -120,6 +122,8 @@ function apply(topology: Topology, change: TopologyChange): Topology {
       return alterBucket(topology, change.name, change.options)
     case 'prefix':
       return applyPrefixStep(topology, change)
+    case 'keyMove':
+      return applyKeyMoveChange(topology, change)
     case 'setVoters':
       return setVoters(topology, change.voters)
     case 'setSettings':

@@ -10,6 +10,7 @@ import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology, Topolog
 import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
+import { readKeyMoves, writeKeyMoves } from './key-move-format.js'
 import { ascending } from './partition-config-changes.js'
 import { topologyLimits } from './topology-limits.js'
 
@@ -23,7 +24,8 @@ import { topologyLimits } from './topology-limits.js'
  *
  * `rows` are the partition configurations. In version 1, rows and prefixes may be absent. Version 2, "CPT2":
  *
- *    … | recent changes | u16 partitions with rows | rows | prefixes | u8 protocol | the catalog, if there is one
+ *    … | recent changes | u16 partitions with rows | rows | prefixes | key moves, if there are any | u8 protocol |
+ *    the catalog, if there is one
  */
 export const topologyMagic = 0x31545043
 const topologyMagic2 = 0x32545043
@@ -32,6 +34,8 @@ export const topologyBytesMax = 4 << 20
 const withEtcd = 128
 /** Flag in the replication factor byte: the copyset ring follows the members. */
 const withCopysetRing = 64
+/** Flag in the replication factor byte: key moves follow the prefixes. */
+const withKeyMoves = 32
 
 const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', 'drained', 'out']
 /** Flag in a member's state byte: client addresses follow. */
@@ -42,7 +46,7 @@ const withTlsAddresses = 64
 const withOutages = 32
 /** Value of a bucket's change byte: the earlier settings follow the requested ones. */
 const changeWithOrigin = 2
-const prefixStates: readonly BucketPrefix['state'][] = ['creating', 'active', 'deleting']
+const prefixStates: readonly BucketPrefix['state'][] = ['creating', 'active', 'deleting', 'leaving', 'arriving']
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']
 
 /**
@@ -90,9 +94,9 @@ function write(topology: Topology, last: EncodedTopology | undefined): EncodedTo
     writer.u53(topology.epoch)
     writer.u32(topology.nextMember)
     const copysetRing = topology.circle
-    writer.u8(
-      topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd) + (copysetRing ? withCopysetRing : 0),
-    )
+    const hasKeyMoves = (topology.keyMove ?? topology.pastKeyMoves) !== undefined
+    const flags = (topology.etcd === undefined ? 0 : withEtcd) + (copysetRing ? withCopysetRing : 0)
+    writer.u8(topology.settings.replicas + flags + (hasKeyMoves ? withKeyMoves : 0))
     if (topology.etcd !== undefined) writeText(writer, topology.etcd)
     writer.u32(topology.settings.movesMax)
     writer.u16(topology.members.length)
@@ -113,6 +117,7 @@ function write(topology: Topology, last: EncodedTopology | undefined): EncodedTo
     writeAllConfigs(writer, topology, configStarts, before)
     writer.u16(topology.prefixes?.length ?? 0)
     for (const prefix of topology.prefixes ?? []) writePrefix(writer, prefix)
+    if (hasKeyMoves) writeKeyMoves(writer, topology)
     writer.u8(protocolOf(topology))
     if (topology.catalog === undefined) return
     writer.u53(topology.catalog.revision)
@@ -196,12 +201,7 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
   const nextMember = atMost(reader, reader.u32(), memberNumberMax + 1, 'next member')
   const flagged = reader.u8()
   const register = flagged >= withEtcd && { etcd: readText(reader) }
-  const replicas = atMost(
-    reader,
-    flagged % (isVersion1 ? withEtcd : withCopysetRing),
-    topologyLimits.replicas,
-    'replicas',
-  )
+  const replicas = atMost(reader, flagged % (isVersion1 ? withEtcd : withKeyMoves), topologyLimits.replicas, 'replicas')
   const settings = { replicas: atLeast(reader, replicas, 1, 'replicas'), movesMax: reader.u32() }
   const members = list(reader, reader.u16(), topologyLimits.members + topologyLimits.removed, () =>
     readMember(reader, !isVersion1),
@@ -237,6 +237,7 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
   const rows = hasConfigs ? readAllConfigs(reader, claim, knownMembers, configStarts, before) : []
   const hasPrefixes = !isVersion1 || reader.remaining > 0
   const prefixes = hasPrefixes ? list(reader, reader.u16(), topologyLimits.prefixes, readPrefix) : []
+  const keyMoves = (flagged & withKeyMoves) !== 0 && readKeyMoves(reader)
   const storedProtocol = isVersion1 ? storedProtocols.first : readProtocol(reader)
   const catalog = !isVersion1 && reader.remaining > 0 && { catalog: readCatalog(reader) }
   reader.expectEnd()
@@ -253,6 +254,7 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
     rows,
     buckets,
     ...(prefixes.length > 0 && { prefixes }),
+    ...keyMoves,
     settings,
     ...catalog,
     voters,

@@ -6,6 +6,9 @@ export const topologyLimits = {
   removed: 256,
   buckets: 4096,
   prefixes: 256,
+  /** Each reversal of a key move may add a bound. */
+  moveBounds: 16,
+  pastKeyMoves: 16,
   replicas: 15,
   voters: 7,
   /** Maximum size of the catalog (cluster-wide metadata such as index definitions), in bytes of JSON. */

@@ -36,15 +36,29 @@ export const indexesSpanStores = (topology: Placement): boolean =>
  */
 export function storesOfIndex(topology: Placement, prefix: string): string[] {
   const { prefixes = [] } = topology
-  const without = (state: BucketPrefix['state']): string[] =>
-    storesUnder(
-      prefixes.filter((each) => each.state !== state),
-      prefix,
-    )
-  return [...new Set([...without('creating'), ...(indexesSpanStores(topology) ? without('deleting') : [])])]
+  const storesAt = (side: 'before' | 'after'): string[] => storesUnder(bucketsAround(prefixes, side), prefix)
+  return [...new Set([...storesAt('before'), ...(indexesSpanStores(topology) ? storesAt('after') : [])])]
 }
 
 /** Whether an index with this prefix has one store, and no unfinished creation or deletion of a bucket can change that. */
 export const hasLastingStore = ({ prefixes = [] }: Pick<Topology, 'prefixes'>, prefix: string): boolean =>
   storesUnder(prefixes, prefix).length === 1 &&
   prefixes.every((each) => each.state === 'active' || !prefixesOverlap(each.prefix, prefix))
+
+/** Returns the buckets as they were before all unfinished changes, or as they will be after them. */
+export const bucketsAround = <Each extends Pick<BucketPrefix, 'state'>>(
+  buckets: readonly Each[],
+  side: 'before' | 'after',
+): Each[] => buckets.filter(({ state }) => !absentStates[side].includes(state))
+
+const absentStates: Record<'before' | 'after', readonly BucketPrefix['state'][]> = {
+  before: ['creating', 'arriving'],
+  after: ['deleting', 'leaving'],
+}
+
+/** Returns the store of a prefix's own keys: the name of a multi-master bucket, or '' for the strong partitions. */
+export const storeOf = (
+  { prefixes = [] }: Pick<Topology, 'prefixes'>,
+  prefix: string,
+  side: 'before' | 'after',
+): string => storesUnder(bucketsAround(prefixes, side), prefix)[0]!

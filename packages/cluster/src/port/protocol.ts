@@ -57,6 +57,8 @@ export const gates = {
   spanningIndexes: { protocol: 12, text: 'An index can cover keys of several buckets, of either kind.' },
   /** The catalog may have size limits of buckets, and eviction requests name a prefix. */
   bucketLimits: { protocol: 12, text: 'A strong bucket can have a size limit.' },
+  /** The topology may have a `KeyMove`, and range jobs copy and sweep its keys. */
+  keyMoves: { protocol: 12, text: 'A bucket can be created, changed or deleted while it has keys.' },
   /** The pages of collections may have redo records. */
   redoRecords: { protocol: 12, text: 'A small change to a large hash, set or sorted set writes no whole pages.' },
   /** Members share an offset to their clocks, which health messages carry. */

@@ -1,6 +1,7 @@
 import type { Catalog } from '@caskade/engine'
 import type { Claim } from './claim.js'
 import type { MemberNumber, NodeId } from './identity.js'
+import type { KeyMove, PastKeyMove } from './key-move.js'
 import { isReplicaIn, type PartitionConfigs } from './partition-config.js'
 import type { Resolution } from './resolution.js'
 
@@ -52,6 +53,10 @@ export interface Topology {
    * partitions have them.
    */
   readonly prefixes?: readonly BucketPrefix[]
+  /** The change of a bucket that is taking keys to another store. There is at most one. */
+  readonly keyMove?: KeyMove
+  /** The latest finished moves, oldest first. */
+  readonly pastKeyMoves?: readonly PastKeyMove[]
   readonly settings: Settings
   /**
    * The database's index and change history settings. Absent if no such feature has ever been
@@ -233,8 +238,11 @@ export interface BucketPrefix {
   readonly multiMaster: string
   /** Default time to live for writes without their own expiry, or 0 for none. */
   readonly ttlMs: number
-  /** Only an active bucket accepts requests. */
-  readonly state: 'creating' | 'active' | 'deleting'
+  /**
+   * A bucket that is being created or deleted accepts no requests. During a `KeyMove`, the prefix has a `leaving` entry
+   * with its old settings, if it had any, and an `arriving` one with its new settings, unless it is being deleted.
+   */
+  readonly state: 'creating' | 'active' | 'deleting' | 'leaving' | 'arriving'
   /** The epoch in which the bucket's creation, or the latest attempt to delete it, began. */
   readonly since: number
 }

@@ -66,12 +66,10 @@ export class MultiMasterRequests {
     this.#wake()
   }
 
-  /** Whether a write to one of the bucket's keys with this prefix may still be acknowledged. */
-  isWriting(bucket: string, prefix: Buffer): boolean {
+  /** Whether a write to one of the bucket's selected keys may still be acknowledged. */
+  isWriting(bucket: string, isSelected: (key: Uint8Array) => boolean): boolean {
     const writes = ({ request }: PendingRequest) =>
-      request.bucket === bucket &&
-      (request.type === 'put' || request.type === 'delete') &&
-      prefix.equals(request.key.subarray(0, prefix.length))
+      request.bucket === bucket && (request.type === 'put' || request.type === 'delete') && isSelected(request.key)
     for (let pending = this.#first; pending !== undefined; pending = pending.next) if (writes(pending)) return true
     return this.#running.values().some(writes)
   }

@@ -1,5 +1,6 @@
 import { bucketNames } from '@caskade/cluster/internal'
 import { missingQuorumMessages, quorumChangeMessages } from '../../admin/bucket-status.js'
+import { moveText } from '../../admin/bucket-text.js'
 import type { BucketStatus, ClusterReport } from '../../admin/cluster-schema.js'
 import { bucketLabel, strongBucketAdvice } from '../../keyspace/bucket-table.js'
 import { sparedText } from '../../number-text.js'
@@ -18,6 +19,12 @@ export function* bucketFindings(report: ClusterReport): Generator<Finding> {
     const waiting = bucket.change?.waitsFor.length ? quorumChangeMessages(own) : []
     for (const text of [...missingQuorumMessages(own), ...waiting]) yield problem(text, adviceFor(bucket, dead))
   }
+  const { keyMove } = report
+  if (keyMove?.problem !== undefined)
+    yield problem(
+      moveText(keyMove.prefix, keyMove),
+      'It goes on by itself once that is solved. To go back, ask for the earlier settings of the bucket.',
+    )
   const smaller = buckets.filter((bucket) => (bucket.change?.to ?? bucket).n < replicas).map(({ prefix }) => prefix)
   if (smaller.length > 0)
     yield warning(

@@ -42,7 +42,9 @@ export const bucketAt = (buckets: readonly ExportedBucket[], prefix: string): Ex
 export const exportedBuckets = (buckets: readonly BucketResponse[]): ExportedBucket[] =>
   buckets
     .filter(({ state }) => state !== 'creating')
-    .map(({ state: _state, inForce: _inForce, before: _before, warning: _warning, ...settings }) => settings)
+    .map(
+      ({ state: _state, inForce: _inForce, before: _before, warning: _warning, move: _move, ...settings }) => settings,
+    )
 
 /** Whether a bucket is a default bucket as `--default-bucket` gives it to a new cluster. */
 function isPlainDefault({ prefix, rule = 'lww', ttlSeconds = 0, n = 1, r = 1, w = 1 }: ExportedBucket): boolean {

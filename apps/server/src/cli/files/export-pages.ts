@@ -1,7 +1,7 @@
 import { slotCount } from '@caskade/engine'
 import { cursorAfter, decodeCursor } from '../../http/data/list-cursor.js'
 import { comparePrefix } from '../../keyspace/bucket-table.js'
-import { decodeOrder, encodeOrder } from '../../keyspace/list-order-format.js'
+import { decodeOrder, encodeOrder, placeIn } from '../../keyspace/list-order-format.js'
 import type { BucketResponse } from '../../routing/buckets/bucket-schema.js'
 import type { HttpResponse } from '../client/node-client.js'
 import { linesOf, listPath, pageRecords } from '../records/record-pages.js'
@@ -136,7 +136,7 @@ export class ExportPages {
     const bucket = this.#buckets.findLast(({ prefix }) => comparePrefix(key, 0, key.length, Buffer.from(prefix)) === 0)
     if (bucket?.kind !== 'multi-master' || this.#tried.has(bucket.prefix)) return undefined
     // The key's bucket has changed since it was listed.
-    if (order !== 'store' && order !== Buffer.byteLength(bucket.prefix)) return undefined
+    if (order !== 'store' && placeIn(order) !== Buffer.byteLength(bucket.prefix)) return undefined
     this.#tried.add(bucket.prefix)
     const prefix = this.#prefix?.startsWith(bucket.prefix) ? this.#prefix : bucket.prefix
     // Test whether the bucket can be read by hash slot range, by requesting one record. The bucket may have been

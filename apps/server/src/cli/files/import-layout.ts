@@ -202,7 +202,7 @@ export class ImportLayout {
     // Nested buckets come first, or existing strong keys in them would keep the enclosing one from being created.
     for (const { prefix, ...settings } of missing.sort((a, b) => b.prefix.length - a.prefix.length)) {
       const label = bucketLabel({ prefix })
-      await this.#put(pathOf('buckets', prefix), { ...restorableSettings(settings, replicas), ttlSeconds: 0 }).catch(
+      await this.#createBucket(prefix, { ...restorableSettings(settings, replicas), ttlSeconds: 0 }).catch(
         (error: CliError) => {
           if (error.exitCode !== exitCode.failed) throw error
           throw refusal(`the export's ${label} cannot be created: ${error.message}`)
@@ -236,6 +236,23 @@ export class ImportLayout {
 
   async #listIndexes(): Promise<IndexStatus[]> {
     return JSON.parse((await this.#options.failover.read({ path: '/api/v1/indexes' })).body.toString()).indexes
+  }
+
+  /** Refuses to move the destination's own keys. Release 0.6.0 makes no plans, and refuses that by itself. */
+  async #createBucket(prefix: string, settings: object): Promise<void> {
+    const { status, body } = await this.#options.failover.read({
+      method: 'POST',
+      path: '/api/v1/bucket-plans',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ prefix, settings }),
+      accept: [403, 404],
+    })
+    if (status === 200 && JSON.parse(body.toString()).keys > 0)
+      throw new CliError(
+        exitCode.failed,
+        'the node has keys with its prefix: move them with "caskade bucket put" first',
+      )
+    await this.#put(pathOf('buckets', prefix), settings)
   }
 
   #put(path: string, body: object): Promise<void> {

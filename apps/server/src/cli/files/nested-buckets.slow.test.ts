@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { caskade } from '../../testing/caskade-process.js'
-import { type Clients, contentOf, emptyCluster, fill, linesOf, nestedCluster } from '../../testing/nested-buckets.js'
+import { contentOf, emptyCluster, fill, linesOf, nestedCluster } from '../../testing/nested-buckets.js'
 import { temporaryDirectory } from '../../testing/test-node.js'
 import { CliError, exitCode } from '../exit-code.js'
 import { ExportPages } from './export-pages.js'
@@ -106,19 +106,7 @@ test('each format carries nested buckets to another cluster, and collections nee
   expect(keysIn(out)).toEqual(keys.filter((key) => !/^lock:(?!cart:)/.test(key)))
 })
 
-/** Runs a bucket command that is refused, and then does what the refusal says. Returns the result of the import. */
-async function followAdvice({ attempt, run, redis }: Clients, change: string) {
-  const file = join(await temporaryDirectory(), 'keys')
-  const { err } = await attempt(change)
-  const [save, ...others] = Array.from(err.matchAll(/"caskade ([^"]+)"/g), ([, line]) => line!.replace('FILE', file))
-  await run(save!)
-  if (err.includes('FLUSHDB')) await redis.last('FLUSHDB')
-  else await run(others[0]!)
-  await run(change)
-  return attempt(others.at(-1)!)
-}
-
-test('the advice of a refused bucket change moves the keys, in each direction', async () => {
+test('a change of a bucket moves the keys, in each direction', async () => {
   const clients = await nestedCluster()
   const keys = await fill(clients, 5)
   const { buckets: _, ...expected } = await contentOf(clients, keys)
@@ -132,7 +120,7 @@ test('the advice of a refused bucket change moves the keys, in each direction', 
     'bucket put z --kind multi-master',
     'bucket del a:',
   ]) {
-    expect((await followAdvice(clients, change)).code, change).toBe(0)
+    await clients.run(`${change} --wait`)
     expect(await contentOf(clients, keys), change).toMatchObject(expected)
   }
 })
@@ -142,23 +130,20 @@ test.for([
     change: 'bucket del lock:cart:',
     key: 'lock:cart:1',
     record: { value: 1, siblings: [{ value: 1 }, { value: 2 }] },
-    message: /siblings/,
+    message: /"lock:cart:1" has 2 siblings/,
   },
   {
     change: 'bucket del lock:',
     key: 'lock:1',
     record: { type: 'set', members: ['a'] },
-    message: /a set needs a strong bucket.*--kind strong/,
+    message: /"lock:1" is a hash, list, set/,
   },
-])(
-  'after "$change", the import names the record that the other kind cannot hold',
-  async ({ change, key, record, message }) => {
-    const clients = await nestedCluster()
-    await clients.run('import -', linesOf([{ key, ...record }]))
-    const { code, err } = await followAdvice(clients, change)
-    expect([code, err]).toEqual([1, expect.stringMatching(message)])
-  },
-)
+])('"$change" names the record that the other kind cannot hold', async ({ change, key, record, message }) => {
+  const clients = await nestedCluster()
+  await clients.run('import -', linesOf([{ key, ...record }]))
+  const { code, err } = await clients.attempt(change)
+  expect([code, err]).toEqual([1, expect.stringMatching(message)])
+})
 
 test('a dry run names the collections that need a strong bucket, and the import of an RDB file then writes nothing', async () => {
   const [from, to] = [await emptyCluster(), await nestedCluster()]

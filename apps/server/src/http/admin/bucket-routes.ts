@@ -1,6 +1,6 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { decodePathKey } from '../../keyspace/percent-bytes.js'
-import { BucketResponse, BucketSettings } from '../../routing/buckets/bucket-schema.js'
+import { BucketResponse, BucketSettings, MovePlan } from '../../routing/buckets/bucket-schema.js'
 import { noSuchBucket } from '../../routing/buckets/bucket-settings.js'
 import type { LimitedBuckets } from '../../routing/buckets/limited-buckets.js'
 import { checkPrefix } from '../../routing/buckets/settings-rules.js'
@@ -18,11 +18,16 @@ const itemSchema = {
   querystring: NoQuery,
 }
 
+const BucketChange = Type.Object(
+  { prefix: itemSchema.params.properties.prefix, settings: Type.Optional(BucketSettings) },
+  { title: 'BucketChange', description: 'Without `settings`, the change is a deletion.', additionalProperties: false },
+)
+
 const BucketList = Type.Object({ buckets: Type.Array(BucketResponse) }, { title: 'BucketList' })
 
-const hiddenKeysRule =
-  'Unless both the bucket and the enclosing one are strong, it can be created or deleted only while it has no keys. ' +
-  'Searching a multi-master bucket for such keys needs all nodes, and can take minutes.'
+const moveRule =
+  'Existing keys move to their new bucket in the background, while clients go on. That needs all nodes. The request ' +
+  'first checks that the keys fit there, which can take minutes. Asking for the earlier settings reverses a move.'
 const notFound = 'The bucket does not exist.'
 
 const prefixOf = (segment: string): string => checkPrefix(decodePathKey(segment))
@@ -74,13 +79,13 @@ export function bucketRoutes(buckets: LimitedBuckets): FastifyPluginAsyncTypebox
           tag: 'Buckets',
           summary: 'Create a bucket, or change its settings',
           description:
-            'A new bucket requires `kind`. Later requests can change `n`, `r`, `w` and `ttlSeconds`, and omitted settings keep ' +
-            `their values. Strong buckets have only \`ttlSeconds\` and \`maxBytes\`. ${hiddenKeysRule}`,
+            'A new bucket requires `kind`. Later requests can change any setting, and omitted ones keep ' +
+            `their values. Strong buckets have only \`ttlSeconds\` and \`maxBytes\`. ${moveRule}`,
           ...itemSchema,
           requestBody: jsonBody(BucketSettings),
           responses: {
             200: jsonResult('The bucket after the change.', BucketResponse),
-            409: 'The setting is immutable, the change would hide existing keys, or it needs a finished upgrade of the cluster.',
+            409: 'A key does not fit the new settings, the keys are moving to other ones, or the change needs a finished upgrade of the cluster.',
           },
         },
       },
@@ -88,7 +93,7 @@ export function bucketRoutes(buckets: LimitedBuckets): FastifyPluginAsyncTypebox
         const settings = readJsonBody(request, BucketSettings)
         // The search for keys may outlast the connection's idle timeout.
         request.socket.setTimeout(0)
-        const bucket = await buckets.put(prefixOf(request.params.prefix), settings)
+        const bucket = await buckets.put(prefixOf(request.params.prefix), settings, true)
         return reply.type(jsonType).send(JSON.stringify(bucket))
       },
     )
@@ -100,19 +105,47 @@ export function bucketRoutes(buckets: LimitedBuckets): FastifyPluginAsyncTypebox
           operationId: 'deleteBucket',
           tag: 'Buckets',
           summary: 'Delete a bucket',
-          description: `Its key range passes to the enclosing bucket. ${hiddenKeysRule}`,
+          description: `Its keys pass to the enclosing bucket. ${moveRule}`,
           ...itemSchema,
           responses: {
             200: jsonResult('The bucket was deleted.', SuccessResult),
+            202: jsonResult('The keys are moving. The bucket disappears when they all have.', SuccessResult),
             404: notFound,
-            409: 'The deletion would hide existing keys.',
+            409: 'A key does not fit into the enclosing bucket, or the keys are moving to other settings.',
           },
         },
       },
       async (request, reply) => {
         request.socket.setTimeout(0)
-        await buckets.delete(prefixOf(request.params.prefix))
-        return reply.type(jsonType).send('{"success":true}')
+        const isMoving = await buckets.delete(prefixOf(request.params.prefix))
+        return reply
+          .code(isMoving ? 202 : 200)
+          .type(jsonType)
+          .send('{"success":true}')
+      },
+    )
+
+    app.post(
+      '/api/v1/bucket-plans',
+      {
+        schema: {
+          operationId: 'planBucketChange',
+          tag: 'Buckets',
+          summary: 'Check a change of a bucket',
+          description: 'Says which keys the change would move, and which prevent it. Nothing is changed.',
+          querystring: NoQuery,
+          requestBody: jsonBody(BucketChange),
+          responses: {
+            200: jsonResult('The result of the check.', MovePlan),
+            404: 'The bucket to delete does not exist.',
+            409: 'The keys are moving to other settings.',
+          },
+        },
+      },
+      async (request, reply) => {
+        const { prefix, settings } = readJsonBody(request, BucketChange)
+        request.socket.setTimeout(0)
+        return reply.type(jsonType).send(JSON.stringify(await buckets.plan(checkPrefix(Buffer.from(prefix)), settings)))
       },
     )
   }

@@ -79,6 +79,7 @@ export const routePermissions: Readonly<Record<string, RoutePermission>> = {
   'GET /api/v1/buckets/:prefix': infoAccess,
   'PUT /api/v1/buckets/:prefix': { ...adminAccess, aclChecks: limitChecks },
   'DELETE /api/v1/buckets/:prefix': adminAccess,
+  'POST /api/v1/bucket-plans': adminAccess,
   'POST /api/v1/checkpoint': audited('save'),
   'POST /api/v1/checkup': { command: 'config|get' },
   'GET /api/v1/status': infoAccess,

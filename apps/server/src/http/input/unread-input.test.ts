@@ -23,6 +23,7 @@ const bodies: Record<string, object> = {
   'PUT /api/v1/indexes/:name': { paths: ['a'] },
   'PUT /api/v1/users/:user': { rules: '+get' },
   'PUT /api/v1/buckets/:prefix': { kind: 'strong' },
+  'POST /api/v1/bucket-plans': { prefix: 'a', settings: { kind: 'strong' } },
   'POST /api/v1/cluster/maintenance': { nodes: [1], forMs: 1 },
   'POST /api/v1/cluster/replicas': { replicas: 3 },
   'POST /api/v1/cluster/join': { members: [] },

@@ -10,7 +10,8 @@ import type { ClientMemory } from '../resp-limits.js'
 import type { InFlightScripts } from './in-flight-scripts.js'
 
 export interface SplitCommand {
-  readonly merge: Merge
+  /** With `same`, all parts have the same reply. */
+  readonly merge: Merge | 'same'
   /**
    * For each part of a command that was split by partition, the indexes of the command's keys that the part contains.
    */
@@ -242,7 +243,7 @@ export class PartitionReplies implements Asker {
    * Declares that a command was split into parts, and that the next entries (reply slots) of this reorder buffer are for
    * the replies of those parts. Their merged reply is sent in their place.
    */
-  split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean): void {
+  split(merge: SplitCommand['merge'], parts: readonly (readonly number[])[], writes: boolean): void {
     this.#splits.set(this.nextSlot, { merge, parts, writes })
   }
 
@@ -368,6 +369,7 @@ export function writeMerged(
   const failure = replies.find((reply) => reply.length === 0 || reply[0] === minus)
   if (failure !== undefined)
     out.raw(writes && replies.some((reply) => Buffer.compare(reply, failure) !== 0) ? partialFailureReply : failure)
+  else if (merge === 'same') out.raw(replies[0]!)
   else if (merge === 'sum') {
     let sum = 0
     for (const reply of replies) sum += Number(Buffer.from(reply.subarray(1)).toString('latin1'))

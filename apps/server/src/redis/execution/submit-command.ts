@@ -283,15 +283,19 @@ function trackWrites({ node, writeStates }: Session, request: CommandRequest): v
     writeStates[node.router.strong!.partitionOf(request, i)] = writeState.acknowledged
 }
 
+/** Returns the index of a key's argument, and for MSET that of its value. */
+const argumentsOfKey = (request: CommandRequest, key: number): number[] =>
+  Array.from({ length: request.command.keyStep }, (_, i) => request.argumentOf(key) + i)
+
 /** Splits a command into one part for its keys in multi-master buckets and one for its strong keys, if it has any. */
 function submitByKind(session: Session, request: CommandRequest, replies: PartitionReplies, isSilent: boolean): void {
   const { node, protocol, deadline } = session
   const { command, args, database, writes } = request
   const { strong, multiMaster } = node.router.splitByKind(request)
   const parts = strong.length === 0 ? [multiMaster] : [multiMaster, strong]
-  replies.split(command.merge!, parts, writes)
+  replies.split(command.merge ?? 'same', parts, writes)
   const [first, second] = parts.map((keys) => {
-    const indexes = [0, ...keys.map((key) => request.argumentOf(key))]
+    const indexes = [0, ...keys.flatMap((key) => argumentsOfKey(request, key))]
     const bytes = encodeRedisCommand(protocol, database, args, indexes)
     return { indexes, bytes, slot: replies.addRemote(bytes.length, isSilent, writes) }
   })
@@ -300,7 +304,8 @@ function submitByKind(session: Session, request: CommandRequest, replies: Partit
     const part = new CommandRequest().reset(session, command, argumentsOf(indexes.map((index) => args.view(index))))
     const destination = node.router.strong!.locate(part)
     trackWrites(session, part)
-    if (destination !== severalPartitions) node.router.strong!.submit(part, destination, bytes, replies, slot, deadline)
+    if (destination !== severalPartitions || !isSplittable(command))
+      node.router.strong!.submit(part, destination, bytes, replies, slot, deadline)
     else new StrongKeysCommand(session, part, replies, replies, slot).submit(bytes, deadline)
   }
   prepareAtQuorum(session, command, first!.bytes, replies, first!.slot, deadline)?.startAfter(undefined)
@@ -323,6 +328,12 @@ function refuseMixedRead(
   return true
 }
 
+/** Whether the command is an MSET that a key move has left with keys of both kinds. */
+const isMixedSet = ({ node }: Session, request: CommandRequest): boolean =>
+  node.localMember!.buckets!.move !== undefined &&
+  request.command.name === 'mset' &&
+  node.router.splitByKind(request).strong.length > 0
+
 /**
  * Submits a command with keys in multi-master buckets. No leader orders such commands, so the connection does: a
  * single-key command waits for the previous command on the same key, and a multi-key command runs alone.
@@ -336,7 +347,7 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
   const isSilent = recordSubmitted(session, replies, command, args, atQuorum, request.writes)
   if (keyCount > 1) replies.hasBarrier = true
   // A command such as MGET or DEL may mix keys of multi-master and strong (leader-based) buckets, so split it.
-  if (keyCount > 1 && command.merge !== undefined) {
+  if (keyCount > 1 && (command.merge !== undefined || isMixedSet(session, request))) {
     submitByKind(session, request, replies, isSilent)
     return true
   }

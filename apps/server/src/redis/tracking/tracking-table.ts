@@ -1,5 +1,6 @@
 import { type Cancel, every, invariant } from '@caskade/engine/internal'
-import { writeLayoutOf, writeSiteOf } from '../../routing/buckets/write-sites.js'
+import type { TableMove } from '../../keyspace/bucket-table.js'
+import { haveMoved, writeLayoutOf, writeSiteOf } from '../../routing/buckets/write-sites.js'
 import type { Router } from '../../routing/router.js'
 import type { RespLimits } from '../resp-limits.js'
 import { sweepKeys } from './key-sweep.js'
@@ -65,6 +66,8 @@ export class TrackingTable<Client extends Reader = Reader> {
   #keyBytes = 0
   /** The `writeLayoutOf` under which the keys are watched. Under another, their watches may miss writes. */
   #layout = ''
+  /** The key move as it was at the latest poll. */
+  #move: TableMove | undefined
   #stopTimer: Cancel | undefined
 
   constructor(router: Router, limits: RespLimits) {
@@ -86,6 +89,7 @@ export class TrackingTable<Client extends Reader = Reader> {
   addClient(client: Client): void {
     if (this.#stopTimer === undefined) {
       this.#layout = writeLayoutOf(this.#router.clusterParts)
+      this.#move = this.#router.localMember?.buckets?.move
       this.#stopTimer = every(this.#router.runtime, pollMs, () => this.#poll())
     }
     this.clients.add(client)
@@ -202,8 +206,10 @@ export class TrackingTable<Client extends Reader = Reader> {
     }
   }
 
-  #invalidateEach(): void {
-    sweepKeys(this.#router.runtime, [...this.#keys.keys()], (key) => this.#invalidate(key))
+  #invalidateEach(isSelected: (key: string) => boolean = () => true): void {
+    sweepKeys(this.#router.runtime, [...this.#keys.keys()], (key) => {
+      if (isSelected(key)) this.#invalidate(key)
+    })
   }
 
   #isAbove(fraction: number): boolean {
@@ -238,7 +244,11 @@ export class TrackingTable<Client extends Reader = Reader> {
 
   #poll(): void {
     const layout = writeLayoutOf(this.#router.clusterParts)
+    const move = this.#router.localMember?.buckets?.move
+    const hasMoved = haveMoved(this.#move, move)
     if (layout !== this.#layout) this.#invalidateEach()
+    else if (hasMoved !== undefined) this.#invalidateEach(hasMoved)
+    this.#move = move
     this.#layout = layout
     this.#trim()
     for (const [leader, { keys, subscription }] of this.#leaders)

@@ -60,15 +60,50 @@ export const Quorums = Type.Object(
   { title: 'Quorums' },
 )
 
+const notes = Type.Array(Type.String(), { description: 'What the move changes for the clients of the keys.' })
+
+export const MovePlan = Type.Object(
+  {
+    keys: Type.Integer({ description: 'The number of keys that would move. It is too low after 10 problems.' }),
+    problems: Type.Array(Type.String(), {
+      description: 'Up to 10 keys that prevent the change, each with its reason.',
+    }),
+    notes,
+  },
+  { title: 'MovePlan' },
+)
+export type MovePlan = Static<typeof MovePlan>
+
+export const BucketMove = Type.Object(
+  {
+    from: Kind,
+    to: Kind,
+    deletesBucket: Type.Boolean({ description: 'Whether the keys move to the enclosing bucket.' }),
+    keysMoved: Type.Integer(),
+    keysTotal: Type.Integer({ description: 'An estimate, because clients go on writing.' }),
+    problem: Type.Optional(Type.String({ description: 'Why the move is waiting. It goes on by itself afterwards.' })),
+    notes,
+  },
+  { title: 'BucketMove' },
+)
+export type BucketMove = Static<typeof BucketMove>
+
 export const BucketResponse = Type.Object(
   {
     prefix: Type.String(),
     kind: Kind,
     state: Type.Union(
-      [Type.Literal('creating'), Type.Literal('active'), Type.Literal('changing'), Type.Literal('deleting')],
+      [
+        Type.Literal('creating'),
+        Type.Literal('active'),
+        Type.Literal('changing'),
+        Type.Literal('moving'),
+        Type.Literal('deleting'),
+      ],
       {
         description:
-          'A `changing` bucket serves requests with quorums that satisfy both its old and its new `n`, `r` and `w`.',
+          'A `changing` bucket serves requests with quorums that satisfy both its old and its new `n`, `r` and `w`. ' +
+          'A `moving` one has its new settings, and serves requests while its keys move there.',
       },
     ),
     ...replicationMembers,
@@ -76,6 +111,7 @@ export const BucketResponse = Type.Object(
     maxBytes,
     inForce: Type.Optional(Quorums),
     before: Type.Optional(Quorums),
+    move: Type.Optional(BucketMove),
     warning: Type.Optional(
       Type.String({ description: 'The guarantees that the bucket lacks, if `r` + `w` is `n` or less.' }),
     ),

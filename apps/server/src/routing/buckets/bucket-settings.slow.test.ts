@@ -13,7 +13,7 @@ test('a bucket of a node alone survives a restart, joins, and the end of that no
   await using cluster = await start(1)
   const first = () => bucketClient(cluster.node(1))
   await first().set('old:1', 'strong')
-  expect((await first().create('old:')).body.error.code).toBe('CASKADE_BUCKET_NOT_EMPTY')
+  expect(await first().createEmpty('old:')).toBe('CASKADE_BUCKET_NOT_EMPTY')
   expect(first().node.partitions!.isClustered).toBe(false)
   expect((await first().create('ü/')).body).toEqual({
     prefix: 'ü/',
@@ -45,9 +45,9 @@ test('a write just after the first look for keys makes a creation or deletion fa
   const { node } = a.node.partitions!
   const change = node.change.bind(node)
   const spy = vi.spyOn(node, 'change')
-  for (const act of [() => a.create('x:'), () => a.drop('x:')]) {
+  for (const act of [() => a.createEmpty('x:'), () => a.dropEmpty('x:')]) {
     spy.mockImplementationOnce((...all) => b.set('x:1?consistency=one', 'kept').then(() => change(...all)))
-    expect((await act()).body.error.code).toBe('CASKADE_BUCKET_NOT_EMPTY')
+    expect(await act()).toBe('CASKADE_BUCKET_NOT_EMPTY')
     expect((await b.get('x:1?consistency=all')).body.value).toBe('kept')
     await b.del('x:1')
     // Once the bucket change has made its final check that the prefix has no keys, no node may accept a write to the
@@ -60,7 +60,7 @@ test('a write just after the first look for keys makes a creation or deletion fa
       expect(Buffer.from(reply).toString()).toContain('CASKADE_UNAVAILABLE')
       return change(...all)
     })
-    expect((await act()).status).toBe(200)
+    expect(await act()).toBe('ok')
   }
 })
 
@@ -69,7 +69,7 @@ test('a change waits for a node that does not know it yet, and still takes write
   const leader = cluster.leaderOf('x:1')
   const [late, other] = [bucketClient(leader), bucketClient(cluster.nodes.find((each) => each !== leader)!)]
   const { localMember } = late.node.clusterParts!
-  for (const act of [() => other.create('x:'), () => other.drop('x:')]) {
+  for (const act of [() => other.createEmpty('x:'), () => other.dropEmpty('x:')]) {
     const { topology } = localMember.node
     const adopt = vi.spyOn(localMember, 'adopt').mockReturnValue()
     const known = vi.spyOn(localMember.node, 'topology', 'get').mockReturnValue(topology)
@@ -80,9 +80,9 @@ test('a change waits for a node that does not know it yet, and still takes write
     adopt.mockRestore()
     known.mockRestore()
     localMember.adopt(localMember.node.topology!)
-    expect((await changing).status).toBe(409)
+    expect(await changing).toBe('CASKADE_BUCKET_NOT_EMPTY')
     await other.del('x:1')
-    expect((await act()).status).toBe(200)
+    expect(await act()).toBe('ok')
   }
 })
 
@@ -95,7 +95,10 @@ test('no acknowledged write is hidden while a bucket is created and deleted agai
     const changing = exists ? a.drop('x:') : a.create('x:')
     for (let i = 0; i < round % 8; i++) await b.get('other')
     const { status } = await b.set(`x:${round}`, round)
-    expect([200, 409]).toContain((await changing).status)
+    expect([200, 202]).toContain((await changing).status)
+    await expect
+      .poll(() => clients.some(({ node }) => node.clusterParts!.localMember.buckets?.move), pollOptions)
+      .toBe(false)
     expect((await a.get(`x:${round}`)).status).toBe(status === 200 ? 200 : 404)
     await a.del(`x:${round}`)
   }
@@ -141,7 +144,8 @@ test('the ports list each key of nested buckets once, and the default bucket end
   const [a, b] = [bucketClient(cluster.node(1)), bucketClient(cluster.node(2))]
   const { all, last } = await redisClient(b.node)
   await all('SELECT 3', 'RPUSH list a', 'SELECT 0', 'SET \0binary 1')
-  expect((await a.create('')).body.error.message).toMatch(/"caskade export FILE", delete them with FLUSHDB/)
+  const plan = await a.ask('POST', '/api/v1/bucket-plans', '{"prefix":"","settings":{"kind":"multi-master"}}')
+  expect([plan.body, await a.createEmpty('')]).toMatchObject([{ keys: 1, problems: [] }, 'CASKADE_BUCKET_NOT_EMPTY'])
   await last('FLUSHDB')
   for (const [prefix, kind] of [
     ['lock:', 'strong'],
@@ -158,7 +162,7 @@ test('the ports list each key of nested buckets once, and the default bucket end
     ':1',
     ':1',
     expect.stringMatching(
-      /^-WRONGBUCKET .* default bucket: .*"caskade bucket put PREFIX --kind strong", for a prefix that has no keys yet, or .* databases 1 to 15/,
+      /^-WRONGBUCKET .* default bucket: .*"caskade bucket put PREFIX --kind strong", or .* databases 1 to 15/,
     ),
   ])
   keys.sort()

@@ -50,9 +50,9 @@ interface BucketSettingsWriterDeps extends StoreChangeDeps {
 }
 
 /**
- * Creates, alters and deletes buckets by changing the topology. Bucket administration requests and restores call it.
+ * Creates, alters and deletes buckets by changing the topology, without moving a key. `BucketMoves` and restores call it.
  *
- * Each multi-master bucket has a store of its own, so a prefix may enter or leave one only while it has no keys. Such
+ * Each multi-master bucket has a store of its own, so a prefix enters or leaves one here only if it has no keys. Such
  * a change first blocks requests for the prefix, then checks that the prefix is empty, and finally commits or rolls
  * back. Any node can finish an abandoned change. See
  * docs/internals/cluster/multi-master.md#creating-and-deleting-a-bucket.
@@ -97,7 +97,7 @@ export class BucketSettingsWriter {
       })
     const bucket = this.#bucketWithPrefix(prefix)
     if (bucket?.state !== 'active') throw bucketChangingError({ prefix })
-    await this.#awaitPropagation()
+    await this.awaitPropagation()
     return bucket
   }
 
@@ -109,7 +109,7 @@ export class BucketSettingsWriter {
     await this.#storeChange(bucket, 'deleting').check(true)
     await this.#step({ step: 'delete', prefix })
     if ((await this.#finishPendingChange(prefix)) !== undefined) throw bucketChangingError(bucket)
-    await this.#awaitPropagation()
+    await this.awaitPropagation()
   }
 
   /** Called with each new topology. Starts a timer to finish bucket changes that may have been abandoned. */
@@ -148,6 +148,12 @@ export class BucketSettingsWriter {
   async #create(prefix: string, settings: BucketSettings): Promise<void> {
     const options = this.#replicationOf(settings)
     await new StoreChange(this.#deps, { prefix, state: 'creating', isMultiMaster: options !== undefined }).check(true)
+    await this.becomeCluster()
+    await this.#step({ step: 'create', prefix, ttlMs: ttlMsOf(settings), options })
+    await this.#finishPendingChange(prefix)
+  }
+
+  async becomeCluster(): Promise<void> {
     const { aloneReason } = this.#localMember.node
     if (aloneReason !== undefined)
       throw new RequestError(
@@ -155,8 +161,6 @@ export class BucketSettingsWriter {
         `buckets need this node to run as a one-node cluster, but ${aloneReason}`,
       )
     await this.#localMember.node.beginCluster()
-    await this.#step({ step: 'create', prefix, ttlMs: ttlMsOf(settings), options })
-    await this.#finishPendingChange(prefix)
   }
 
   #replicationOf(settings: BucketSettings): BucketOptions | undefined {
@@ -188,7 +192,7 @@ export class BucketSettingsWriter {
     if (plan.status === 'refused') throw new RequestError('CASKADE_BAD_REQUEST', plan.message)
     // Taking back a lowering raises `n` too, but ends the change and copies nothing.
     if (raisesN && plan.next.moves.length > 0) await this.#deps.space.check(topology!, [change])
-    await this.#change(change)
+    await this.changeTopology(change)
   }
 
   /** Like `#finishPendingChange`, but first finishes those of enclosing and nested buckets, which block this one. */
@@ -223,7 +227,7 @@ export class BucketSettingsWriter {
       await change.check(false)
     } catch (error) {
       await this.#step({ step: 'end', prefix, since, stays: !isNew })
-      await this.#awaitPropagation()
+      await this.awaitPropagation()
       // Creating or deleting the bucket has failed on this node. Throw the error, unless another node has meanwhile
       // completed that same change.
       if ((this.#bucketWithPrefix(prefix) === undefined) === isNew) throw error
@@ -234,19 +238,23 @@ export class BucketSettingsWriter {
 
   /**
    * Waits until every partition's leader has adopted the topology of `epoch`, and has committed all writes that it
-   * accepted earlier.
+   * accepted earlier. Resolves to a hybrid time after those writes.
    */
-  fenceLeaders(epoch: number): Promise<void> {
+  async fenceLeaders(epoch: number): Promise<number> {
     const localMember = this.#localMember
     const command = encodeFence(epoch)
     const missing = new Set(Array(localMember.partitionCount).keys())
-    return this.#waitUntil('not all partitions have a leader', async () => {
+    const latest = { time: 0 }
+    await this.#waitUntil('not all partitions have a leader', async () => {
       const fence = async (partition: number) => {
-        if ((await this.#deps.partitions.execute(partition, command, true)).reply[0] === 1) missing.delete(partition)
+        const { reply, version } = await this.#deps.partitions.execute(partition, command, true)
+        if (reply[0] === 1) missing.delete(partition)
+        latest.time = Math.max(latest.time, version)
       }
       await Promise.allSettled(Array.from(missing, fence))
       return missing.size === 0
     })
+    return latest.time
   }
 
   /**
@@ -264,7 +272,7 @@ export class BucketSettingsWriter {
    * Waits until all live nodes have the current topology, so that the client's next request may go to any node. A
    * timeout is ignored, because an unresponsive node gets the topology later.
    */
-  async #awaitPropagation(): Promise<void> {
+  async awaitPropagation(): Promise<void> {
     const request: AdoptionRequest = { about: 'bucket-known', epoch: this.#localMember.node.topology!.epoch }
     await this.#waitUntil('', () => this.#haveAllAdopted(this.#localMember.livingOthers, request)).catch(() => {})
   }
@@ -283,21 +291,27 @@ export class BucketSettingsWriter {
     // Otherwise a restart could bring back the earlier topology, which allows those writes.
     if (bucket === undefined) return true
     const bytes = Buffer.from(prefix)
-    const isBusy = node.requests.isWriting(bucket, bytes) || node.changeFeed?.hasMarks(bucket, bytes) === true
-    return !isBusy && node.replicaStore!.durableTicket >= this.#adoptedLsn
+    const hasPrefix = (key: Uint8Array): boolean => bytes.equals(key.subarray(0, bytes.length))
+    const isBusy = node.requests.isWriting(bucket, hasPrefix) || node.changeFeed?.hasMarks(bucket, hasPrefix) === true
+    return !isBusy && this.isTopologyDurable
   }
 
-  #step(step: PrefixStep): Promise<void> {
-    return this.#change({ type: 'prefix', ...step })
+  get isTopologyDurable(): boolean {
+    return this.#localMember.node.replicaStore!.durableTicket >= this.#adoptedLsn
   }
 
-  async #change(change: TopologyChange): Promise<void> {
+  async #step(step: PrefixStep): Promise<void> {
+    await this.changeTopology({ type: 'prefix', ...step })
+  }
+
+  /** Resolves once this node has the changed topology. */
+  async changeTopology(change: TopologyChange): Promise<void> {
     const { node } = this.#localMember
     const { requestTimeoutMs } = this.#localMember.timeouts
     const result = await node.change(change, requestTimeoutMs)
-    if (result.status === 'ok')
-      return this.#waitUntil('this node has not received the topology yet', () => node.topology!.epoch >= result.epoch)
-    throw new RequestError(requestErrorCodes[result.code] ?? (result.code as RequestErrorCode), result.message)
+    if (result.status !== 'ok')
+      throw new RequestError(requestErrorCodes[result.code] ?? (result.code as RequestErrorCode), result.message)
+    await this.#waitUntil('this node has not received the topology yet', () => node.topology!.epoch >= result.epoch)
   }
 
   async #waitUntil(problem: string, predicate: () => boolean | Promise<boolean>): Promise<void> {
@@ -314,7 +328,7 @@ const requestErrorCodes: Partial<Record<string, RequestErrorCode>> = {
   CASKADE_MOVE_CONFLICT: 'CASKADE_UNAVAILABLE',
 }
 
-const ttlMsOf = ({ ttlSeconds = 0 }: BucketSettings) =>
+export const ttlMsOf = ({ ttlSeconds = 0 }: BucketSettings): number =>
   ttlSeconds === 0 ? 0 : Math.max(1, Math.round(ttlSeconds * 1000))
 
 export const noSuchBucket = (prefix: string): RequestError =>

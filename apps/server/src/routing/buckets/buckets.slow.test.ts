@@ -54,8 +54,8 @@ describe('over HTTP', () => {
     ['x:', { rule: 'first' }, 'must be "lww" or "siblings"'],
     ['x:', { ttl: 1 }, 'unknown member "ttl"'],
     ['x'.repeat(256), {}, 'at most 255 bytes'],
-    ['l:', { kind: 'strong' }, 'cannot be changed'],
-    ['s:', { rule: 'lww' }, 'cannot be changed'],
+    ['l:', { kind: 'strong', n: 2 }, 'n applies only to multi-master buckets'],
+    ['s:', { rule: 'lww', siblingsMax: 2 }, 'siblingsMax applies only'],
   ] as const)('the bucket "%s" with %j is refused', async ([prefix, settings, message]) => {
     const before = await a.ask('GET', '/api/v1/buckets')
     expect((await a.create(prefix, settings)).body.error.message).toContain(message)

@@ -5,13 +5,18 @@ import { bucketLabel, isMultiMaster, type KeyBucket } from '../../keyspace/bucke
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
 import { requireGate } from '../member/protocol-gate.js'
-import type { BucketResponse, BucketSettings } from './bucket-schema.js'
-import { type BucketSettingsWriter, noSuchBucket } from './bucket-settings.js'
+import type { BucketResponse, BucketSettings, MovePlan } from './bucket-schema.js'
+import { noSuchBucket } from './bucket-settings.js'
 import { describeBucket, replicationOf } from './settings-rules.js'
 
 export interface LimitedBucketsDeps {
   readonly localMember: Pick<LocalMember, 'node' | 'buckets' | 'isClustered'>
-  readonly bucketSettings: Pick<BucketSettingsWriter, 'put' | 'delete'>
+  /** See `BucketMoves`. */
+  readonly bucketMoves: {
+    put(prefix: string, settings: BucketSettings, mayMove: boolean): Promise<BucketResponse>
+    delete(prefix: string): Promise<boolean>
+    plan(prefix: string, settings: BucketSettings | undefined, unplaced: readonly string[]): Promise<MovePlan>
+  }
 }
 
 const refusal = (message: string): RequestError => new RequestError('CASKADE_BAD_REQUEST', message)
@@ -47,8 +52,8 @@ export class LimitedBuckets {
       .filter((prefix) => placed.every((each) => each.prefix !== prefix) && !isMultiMaster(parentOf(placed, prefix)))
   }
 
-  get #writer(): LimitedBucketsDeps['bucketSettings'] {
-    if (this.#deps !== undefined) return this.#deps.bucketSettings
+  get #writer(): LimitedBucketsDeps['bucketMoves'] {
+    if (this.#deps !== undefined) return this.#deps.bucketMoves
     throw refusal(
       'buckets need cluster support, which this node lacks: start it with --store lsm and a --peer-port that is not in use',
     )
@@ -56,7 +61,8 @@ export class LimitedBuckets {
 
   /** All buckets, sorted by prefix. */
   get all(): BucketResponse[] {
-    return [...this.#placed.map(describeBucket), ...this.#unplaced.map(plainBucket)]
+    const move = this.#deps?.localMember.buckets?.move
+    return [...this.#placed.map((bucket) => describeBucket(bucket, move)), ...this.#unplaced.map(plainBucket)]
       .map((bucket) => this.#withLimit(bucket))
       .sort((a, b) => Buffer.from(a.prefix).compare(Buffer.from(b.prefix)))
   }
@@ -70,8 +76,8 @@ export class LimitedBuckets {
     return limit === undefined ? bucket : { ...bucket, maxBytes: limit.maxBytes }
   }
 
-  /** Creates the bucket, or changes it. A `maxBytes` of 0 removes its limit. */
-  async put(prefix: string, { maxBytes, ...requested }: BucketSettings): Promise<BucketResponse> {
+  /** Creates the bucket, or changes it. A `maxBytes` of 0 removes its limit. Keys move only with `mayMove`. */
+  async put(prefix: string, { maxBytes, ...requested }: BucketSettings, mayMove = false): Promise<BucketResponse> {
     const current = this.named(prefix)
     const kind = requested.kind ?? current?.kind
     const limit = maxBytes ?? current?.maxBytes ?? 0
@@ -83,9 +89,19 @@ export class LimitedBuckets {
     // Without its limit, such a bucket ends, unless its keys would then be evicted under another limit.
     const needsNoPlace = limit > 0 || (isUnplaced && parentOf(this.all, prefix)?.maxBytes === undefined)
     const staysAlone = this.#deps?.localMember.isClustered !== true && isPlain && needsNoPlace
-    const bucket = staysAlone ? plainBucket(prefix) : describeBucket(await this.#place(prefix, settings))
+    const bucket = staysAlone ? plainBucket(prefix) : await this.#place(prefix, settings, mayMove)
     await this.#store(prefix, maxBytes)
     return this.#withLimit(bucket)
+  }
+
+  /** Says which keys `put` would move, or without `settings`, `delete`. */
+  async plan(prefix: string, settings: BucketSettings | undefined): Promise<MovePlan> {
+    const current = this.named(prefix)
+    const { maxBytes, ...requested } = settings ?? {}
+    if (settings === undefined) this.#checkDeletion(prefix)
+    else if ((maxBytes ?? current?.maxBytes ?? 0) > 0)
+      this.#checkLimit(prefix, settings.kind ?? current?.kind, maxBytes === undefined)
+    return this.#writer.plan(prefix, settings && requested, this.#unplaced)
   }
 
   #checkLimit(prefix: string, kind: BucketSettings['kind'], isExisting: boolean): void {
@@ -104,17 +120,17 @@ export class LimitedBuckets {
   }
 
   /** Puts a bucket into the topology, after the limited buckets inside it, whose keys it would otherwise take. */
-  async #place(prefix: string, settings: BucketSettings): Promise<KeyBucket> {
+  async #place(prefix: string, settings: BucketSettings, mayMove: boolean): Promise<BucketResponse> {
     const writer = this.#writer
     const inner = this.#unplaced.filter((each) => isNestedIn(prefix, each))
     // Invalid settings must not turn the node into a cluster.
     if (inner.length > 0 && this.#placed.every((each) => each.prefix !== prefix))
       replicationOf(settings, this.#deps!.localMember.node.settings.replicas)
-    for (const each of inner) await writer.put(each, { kind: 'strong' })
-    return writer.put(prefix, settings)
+    for (const each of inner) await writer.put(each, { kind: 'strong' }, false)
+    return writer.put(prefix, settings, mayMove)
   }
 
-  async delete(prefix: string): Promise<void> {
+  #checkDeletion(prefix: string): void {
     const isPlaced = this.#placed.some((each) => each.prefix === prefix)
     const hasLimit = this.#limits.some((each) => each.prefix === prefix)
     if (!isPlaced && !hasLimit) throw noSuchBucket(prefix)
@@ -124,11 +140,19 @@ export class LimitedBuckets {
         `the keys of the ${bucketLabel({ prefix })} would pass to the ${bucketLabel(parent)}, whose size limit could ` +
           'evict them: remove that limit first, or give this bucket one too',
       )
-    if (isPlaced) {
-      for (const each of this.#unplaced) if (isNestedIn(prefix, each)) await this.#writer.put(each, { kind: 'strong' })
-      await this.#writer.delete(prefix)
+  }
+
+  /** Resolves to whether its keys are still moving. */
+  async delete(prefix: string): Promise<boolean> {
+    this.#checkDeletion(prefix)
+    let isMoving = false
+    if (this.#placed.some((each) => each.prefix === prefix)) {
+      for (const each of this.#unplaced)
+        if (isNestedIn(prefix, each)) await this.#writer.put(each, { kind: 'strong' }, false)
+      isMoving = await this.#writer.delete(prefix)
     }
     await this.#store(prefix, 0)
+    return isMoving
   }
 
   /**

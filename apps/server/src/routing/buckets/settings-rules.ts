@@ -1,10 +1,31 @@
 import { isUtf8 } from 'node:buffer'
 import { areSmall, type BucketOptions, majority, originOf } from '@caskade/cluster/internal'
-import { bucketLabel, type KeyBucket } from '../../keyspace/bucket-table.js'
+import { bucketLabel, type KeyBucket, type TableMove } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { type BucketResponse, type BucketSettings, replicationMembers, siblingsDefault } from './bucket-schema.js'
+import { moveNotes } from './move-checks.js'
 
-export function describeBucket({ prefix, state, ttlMs, replication }: KeyBucket): BucketResponse {
+export function describeBucket(bucket: KeyBucket, move?: TableMove): BucketResponse {
+  const described = describeSettings(bucket)
+  return move?.prefix === bucket.prefix ? { ...described, state: 'moving', move: describeMove(move) } : described
+}
+
+export function describeMove(move: TableMove): NonNullable<BucketResponse['move']> {
+  const { prefix, source, target, keysMoved, keysTotal, problem } = move
+  const [from, to] = [source?.replication?.resolution, target?.replication?.resolution]
+  return {
+    from: from === undefined ? 'strong' : 'multi-master',
+    to: to === undefined ? 'strong' : 'multi-master',
+    deletesBucket: target?.prefix !== prefix,
+    keysMoved,
+    keysTotal: Math.max(keysTotal, keysMoved),
+    ...(problem !== '' && { problem }),
+    notes: moveNotes(from, to),
+  }
+}
+
+function describeSettings({ prefix, state: tableState, ttlMs, replication }: KeyBucket): BucketResponse {
+  const state = tableState === 'closed' ? 'moving' : tableState
   const expiry = ttlMs === 0 ? {} : { ttlSeconds: ttlMs / 1000 }
   if (replication === undefined) return { prefix, kind: 'strong', state, ...expiry }
   const { n, r, w, resolution } = { ...replication, ...replication.change }
@@ -43,9 +64,24 @@ export function checkPrefix(bytes: Buffer): string {
   )
 }
 
+/** The settings that belong to a bucket's store, so that changing one moves its keys. */
+const storeSettings = ['kind', 'rule', 'siblingsMax'] as const
+
+/** Returns the bucket's settings after a request that changes its store, or `undefined` if the request does not. */
+export function movedSettings(bucket: KeyBucket, requested: BucketSettings): BucketSettings | undefined {
+  const current = describeBucket(bucket)
+  if (
+    storeSettings.every((name) => current[name] === undefined || (requested[name] ?? current[name]) === current[name])
+  )
+    return undefined
+  const { kind = current.kind, rule = current.rule!, siblingsMax, ...others } = requested
+  if (kind !== current.kind) return { ttlSeconds: current.ttlSeconds ?? 0, ...requested }
+  const { siblingsMax: _, ...kept } = changedSettings(bucket, others)
+  return { ...kept, rule, ...(siblingsMax !== undefined && { siblingsMax }) }
+}
+
 /**
- * Merges a request into a bucket's settings, keeping those that the request omits. Throws if an immutable setting would
- * change.
+ * Merges a request into a bucket's settings, keeping those that the request omits. Throws if its store would change.
  *
  * With a new `n`, an omitted quorum that was a majority is left out, so that it gets its default for that `n`. If `n` is
  * the one from before an unfinished change, omitted quorums return to their earlier values instead.
@@ -54,12 +90,11 @@ export function checkPrefix(bytes: Buffer): string {
  */
 export function changedSettings(bucket: KeyBucket, requested: BucketSettings): BucketSettings {
   const { state: _state, inForce: _inForce, warning: _warning, before, ...current } = describeBucket(bucket)
-  for (const name of ['kind', 'rule', 'siblingsMax'] as const)
+  for (const name of storeSettings)
     if (current[name] !== undefined && (requested[name] ?? current[name]) !== current[name])
       throw new RequestError(
         'CASKADE_BUCKET_EXISTS',
-        `the ${name} of the ${bucketLabel(bucket)} is ${current[name]}, and cannot be changed: ` +
-          'delete the bucket first',
+        `the ${name} of the ${bucketLabel(bucket)} is ${current[name]}: change it with "caskade bucket put" first`,
       )
   const { n, r, w, ...others } = current
   if (n === undefined || r === undefined || w === undefined) return { ...current, ...requested }

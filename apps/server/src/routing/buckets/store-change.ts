@@ -49,9 +49,7 @@ export class StoreChange {
     this.#intent = intent
     this.#prefix = Buffer.from(prefix)
     this.#endsMultiMaster = state === 'creating' ? intent.isMultiMaster : isMultiMaster(parent)
-    this.#ranges = table
-      .spansIn(rangeUnder(this.#prefix))
-      .filter(({ bucket }) => (bucket?.prefix.length ?? 0) <= prefix.length)
+    this.#ranges = table.ownRanges(prefix)
   }
 
   /**
@@ -126,14 +124,10 @@ export class StoreChange {
   #notEmpty(key: Uint8Array): RequestError {
     const { prefix, state } = this.#intent
     const name = JSON.stringify(Buffer.from(key.subarray(0, 300)).toString())
-    const flag = prefix === '' ? '' : ` --prefix ${/^[\w:./][\w:./-]*$/.test(prefix) ? prefix : 'PREFIX'}`
-    const deletion = prefix === '' ? 'FLUSHDB' : `"caskade del${flag}"`
     return new RequestError(
       'CASKADE_BUCKET_NOT_EMPTY',
-      `the key ${name} exists, and ${state} the ${bucketLabel({ prefix })} would make it unreadable. To move ` +
-        `such keys, stop their writers, save them with "caskade export${flag} FILE", delete them with ` +
-        `${deletion}, repeat this request, and run "caskade import FILE --records-only". ` +
-        'A multi-master bucket cannot store collections, and a strong one cannot store siblings',
+      `the key ${name} exists, and ${state} the ${bucketLabel({ prefix })} would make it unreadable. ` +
+        '"caskade bucket put" and "caskade bucket del" move such keys, once "caskade upgrade finish" has run',
     )
   }
 }

@@ -89,8 +89,8 @@ export class ClusterEnv implements DatabaseEnv {
     this.#localMember.catalogListeners.push(listener)
   }
 
-  announce(): Promise<void> {
-    return this.#deps.bucketSettings.fenceLeaders(this.#localMember.node.topology!.epoch)
+  async announce(): Promise<void> {
+    await this.#deps.bucketSettings.fenceLeaders(this.#localMember.node.topology!.epoch)
   }
 
   /**

@@ -1,11 +1,12 @@
 import { EventEmitter } from 'node:events'
 import { partitionOfSlot, type RunningNode } from '@caskade/cluster'
-import type { Now, Topology } from '@caskade/cluster/internal'
+import type { Now, PastKeyMove, Topology } from '@caskade/cluster/internal'
 import type { Copying } from '@caskade/cluster/internal/changes'
-import { type Catalog, slotOfKey } from '@caskade/engine'
+import { type Catalog, slotOfKey, wallMsOf } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
 import { BucketTable } from '../../keyspace/bucket-table.js'
-import { RequestTimeouts } from '../request/request-timeouts.js'
+import { isInRange, rangeUnder } from '../../keyspace/keys.js'
+import { type Deadline, RequestTimeouts } from '../request/request-timeouts.js'
 import { ValueBudget, valueBudgetBytes } from '../request/value-budget.js'
 import { isMinority } from './minority.js'
 import { PeerRequests } from './peer-requests.js'
@@ -47,6 +48,8 @@ export class LocalMember {
   onJoining: (() => void) | undefined
   readonly readBudget: ValueBudget
   isClosed = false
+  /** The requests that wait for the window of a key move. */
+  readonly #held = new Set<() => void>()
 
   constructor({ partitionCount, requestTimeoutMs, clock, runtime, readBudget }: MemberOptions) {
     this.readBudget = readBudget ?? new ValueBudget(valueBudgetBytes, runtime)
@@ -72,8 +75,31 @@ export class LocalMember {
 
   /** Called by the cluster node with each new topology. */
   adopt(topology: Topology): void {
+    const heldFrom = this.buckets?.held?.gte.join()
     this.buckets = topology.prefixes && new BucketTable(topology)
     for (const listener of this.catalogListeners) listener(topology.catalog?.value)
+    if (this.#held.size > 0 && this.buckets?.held?.gte.join() !== heldFrom) for (const release of this.#held) release()
+  }
+
+  /** Whether a move of the key is in progress, or may have ended after this wall-clock time. */
+  hasMovedSince(key: Uint8Array, sinceMs: number): boolean {
+    const hasKey = ({ prefix, endTime }: PastKeyMove): boolean =>
+      wallMsOf(endTime) > sinceMs && isInRange(key, rangeUnder(Buffer.from(prefix)))
+    return this.buckets?.isMoving(key) === true || this.node.topology?.pastKeyMoves?.some(hasKey) === true
+  }
+
+  /** Waits until the current window of a key move has ended, but no longer than the deadline. */
+  windowEnded({ atMs }: Deadline): Promise<void> {
+    if (this.buckets?.held === undefined) return Promise.resolve()
+    return new Promise((resolve) => {
+      const release = (): void => {
+        this.#held.delete(release)
+        cancel()
+        resolve()
+      }
+      const cancel = this.runtime.after(Math.max(0, atMs - this.runtime.nowMs()), release)
+      this.#held.add(release)
+    })
   }
 
   close(): Promise<void> {

@@ -2,7 +2,7 @@ import { BucketRecords, clientKeyOf, type EntriesResponse, type KeyPage } from '
 import { CaskadeError } from '@caskade/engine'
 import { bytesOf } from '@caskade/engine/internal'
 import { bucketChangingError, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
-import { rangeAfter, rangeUnder } from '../../keyspace/keys.js'
+import { type KeyRange, rangeAfter, rangeUnder } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { type DeferrableRequest, retryUntilSorted } from '../member/deferrable-request.js'
 import type { LocalMember } from '../member/local-member.js'
@@ -44,7 +44,7 @@ interface BucketKeysDeps {
 
 /**
  * Lists a multi-master bucket by querying every node, replica or not, for the keys that have a value there.
- * `StoreChange` uses it to prove that no key has a prefix.
+ * `StoreChange` uses it to prove that no key has a prefix, and a key move to miss none.
  */
 export class BucketKeys {
   readonly #deps: BucketKeysDeps
@@ -64,7 +64,7 @@ export class BucketKeys {
   ): Promise<Uint8Array | undefined> {
     let after: Uint8Array | undefined
     do {
-      const page = await this.#fromKeyIndexes(bucket, prefix, after)
+      const page = await this.fromKeyIndexes(bucket, rangeAfter(rangeUnder(prefix), after), searchKeysMax)
       if (page === undefined) return this.#findByScan(bucket, prefix, accepts)
       for (const key of page.keys) if (await accepts(key)) return key
       after = page.last
@@ -72,26 +72,27 @@ export class BucketKeys {
     return undefined
   }
 
-  /** Returns the next client keys with the prefix, or `undefined` unless every node answers from a complete key index. */
-  async #fromKeyIndexes(
+  /** Returns the first client keys of the range, or `undefined` unless every node answers from a complete key index. */
+  async fromKeyIndexes(
     bucket: MultiMasterBucket,
-    prefix: Uint8Array,
-    after: Uint8Array | undefined,
+    range: KeyRange,
+    limit: number,
+    partitions?: readonly number[],
   ): Promise<KeyPage | undefined> {
     const localMember = this.#localMember
     const { node, runtime } = localMember
     if (!ordersKeys(localMember)) return undefined
-    const page = { reverse: false, limit: searchKeysMax, wallMs: this.#deps.multiMaster.clock.now() }
+    const page = { reverse: false, limit, partitions, wallMs: this.#deps.multiMaster.clock.now() }
     const members = [node.member, ...node.strong!.others]
     const quorum = node.indexes!.quorum(bucket.replication.number, true)
-    const request = keyEntriesRequest(localMember, bucket, rangeAfter(rangeUnder(prefix), after), page)
+    const request = keyEntriesRequest(localMember, bucket, range, page)
     await runtime.nextTurn()
     const responses = await Promise.all(members.map((each) => askReplica<EntriesResponse>(localMember, each, request)))
     for (const [i, response] of responses.entries()) {
       if (response === undefined || response.unbuilt.length > 0 || response.refused.length > 0) return undefined
       quorum.add(members[i]!, response)
     }
-    const { keys, last } = quorum.candidates(searchKeysMax, false)
+    const { keys, last } = quorum.candidates(limit, false)
     return { keys: keys.map(bytesOf), last: last === undefined ? undefined : bytesOf(last) }
   }
 

@@ -5,10 +5,11 @@ import {
   bucketLabel,
   isMultiMaster,
   type MultiMasterBucket,
-  storeLayoutOf,
+  storeLayoutIn,
 } from '../../keyspace/bucket-table.js'
-import { hasKeys, intersection, isInRange, type KeyRange, rangeAfter } from '../../keyspace/keys.js'
-import { type ListOrder, strongPlace } from '../../keyspace/list-order-format.js'
+import { hasKeys, intersection, isInRange, type KeyRange, rangeAfter, rangeUnder } from '../../keyspace/keys.js'
+import { type ListOrder, placeAfterMove, strongPlace, withMove } from '../../keyspace/list-order-format.js'
+import { overlaps } from '../../keyspace/moving-keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
 import { boundsOf, type KeySelection, partitionsOfRange, rangeInBucket } from '../request/key-selection.js'
@@ -39,7 +40,10 @@ const noBytes = new Uint8Array()
 const noEntries: EntryPage = { entries: [], last: undefined }
 
 interface BucketListingDeps {
-  readonly localMember: Pick<LocalMember, 'node' | 'buckets' | 'partitionCount'>
+  readonly localMember: Pick<
+    LocalMember,
+    'node' | 'runtime' | 'buckets' | 'partitionCount' | 'timeouts' | 'windowEnded'
+  >
   readonly scans: Pick<ClusterScans, 'page'>
   readonly bucketPages: Pick<BucketPages, 'next'>
 }
@@ -64,23 +68,72 @@ export class BucketListing {
     return keys.database !== 0 || this.#localMember.buckets?.stored.hasStrongKeysIn(boundsOf(keys)) !== false
   }
 
+  /**
+   * Returns the number of the latest move of the selected keys, 0 if there has been none, or `undefined` during one.
+   * Work that takes the stores one by one is right if it finds the same number before and afterwards.
+   */
+  lastMoveOf(keys: KeySelection): number | undefined {
+    const { buckets, node } = this.#localMember
+    const past = node.topology?.pastKeyMoves
+    if (keys.database || (past ?? buckets?.move) === undefined) return 0
+    const range = boundsOf(keys)
+    if (buckets?.isMovingIn(range)) return undefined
+    return past?.findLast(({ prefix }) => overlaps(range, rangeUnder(Buffer.from(prefix))))?.number ?? 0
+  }
+
   /** Returns the next page across all buckets. A page may be empty even if more pages follow. */
   async page(listed: ListedRange, deadline?: Deadline): Promise<EntryPage> {
     if (listed.partitions?.size === 0) return noEntries
     const range = { ...fullRange, ...listed }
     const order = range.order === 'any' ? this.#cheaperOrder(range) : (range.order ?? 'key')
-    if (order !== 'key') return this.#inStoreOrder(listed, order, deadline)
-    for (;;) {
-      const table = this.#localMember.buckets?.stored
-      const page = await this.#inKeyOrder(listed, table, deadline)
-      // If this node has learned of a new bucket only now, the page may lack keys that were acknowledged before it.
-      const latest = this.#localMember.buckets?.stored
-      if (latest === table || storeLayoutOf(latest) === storeLayoutOf(table)) return page
+    if (order !== 'key') return this.#betweenMoves(listed, order, deadline)
+    const localMember = this.#localMember
+    for (let patience = deadline; ;) {
+      const table = localMember.buckets?.stored
+      let page: EntryPage | undefined
+      try {
+        page = await this.#inKeyOrder(listed, table, deadline)
+      } catch (error) {
+        // Unless a move has closed one of the keys meanwhile.
+        if (this.#isSettled(table, rangeAfter(boundsOf(range), range.after, range.reverse))) throw error
+      }
+      if (page !== undefined && this.#isSettled(table, coveredBy(range, page))) return page
+      patience ??= localMember.timeouts.deadline()
+      await localMember.windowEnded(patience)
+      if (localMember.runtime.nowMs() >= patience.atMs)
+        throw new RequestError('CASKADE_UNAVAILABLE', 'the listed keys are moving to another bucket: try again')
     }
+  }
+
+  /**
+   * Whether the keys of the range are still where `table` has them. If this node has learned of a change only now, a page
+   * may lack keys that were acknowledged before it. While its window is closed, other nodes may be using the target.
+   */
+  #isSettled(table: BucketTable | undefined, range: KeyRange): boolean {
+    const latest = this.#localMember.buckets?.stored
+    const isClosedIn = ({ held }: BucketTable): boolean => held?.phase === 'closed' && overlaps(held, range)
+    if ([table, latest].some((each) => each !== undefined && isClosedIn(each))) return false
+    return latest === table || storeLayoutIn(latest, range) === storeLayoutIn(table, range)
+  }
+
+  /** Lists in the order of the stores, which a move upsets. So the position names the latest move. */
+  async #betweenMoves(listed: ListedRange, order: Exclude<ListOrder, 'key'>, deadline?: Deadline): Promise<EntryPage> {
+    const move = this.lastMoveOf(listed)
+    const place = move === undefined || order === 'store' ? order : placeAfterMove(order, move)
+    const page =
+      move === undefined || place === undefined ? undefined : await this.#inStoreOrder(listed, place, deadline)
+    if (page !== undefined && this.lastMoveOf(listed) === move)
+      return typeof page.order === 'number' ? { ...page, order: withMove(page.order, move!) } : page
+    throw new RequestError(
+      'CASKADE_BAD_CURSOR',
+      'keys are moving to another bucket, or have moved since this unordered listing began: list them in key order, ' +
+        'or start again after the move',
+    )
   }
 
   /** A whole bucket is cheaper to scan, and a part of one to find through its key index. */
   #cheaperOrder(range: ListedPageRange): ListOrder {
+    if (this.lastMoveOf(range) === undefined) return 'key'
     const buckets = this.bucketsIn(range)
     const prefersIndex = buckets.some((bucket) => prefersKeyIndex(this.#localMember, bucket, boundsOf(range)))
     return prefersIndex || (buckets.length === 0 && ordersKeys(this.#localMember)) ? 'key' : 'store'
@@ -206,6 +259,16 @@ export class BucketListing {
     })
     return { entries, last }
   }
+}
+
+/** Returns the keys about which a page in key order says something. */
+function coveredBy(range: ListedPageRange, { last }: EntryPage): KeyRange {
+  const rest = rangeAfter(boundsOf(range), range.after, range.reverse)
+  if (last === undefined) return rest
+  return intersection(
+    rest,
+    range.reverse ? { gte: last, lt: undefined } : { gte: noBytes, lt: Buffer.concat([last, Buffer.of(0)]) },
+  )
 }
 
 /** Splits a range by the stores that have its keys, in ascending order. */

@@ -195,7 +195,9 @@ export class BucketPages {
       widensTo: 'reachable',
     }
     // A write with an unknown outcome may have left a record under a key that now belongs to a nested bucket.
-    const keys = scanned.filter(({ key }) => this.#localMember.buckets?.stored.of(key)?.prefix === bucket.prefix)
+    const keys = scanned.filter(
+      ({ key }) => this.#localMember.buckets?.stored.of(key)?.multiMaster === bucket.multiMaster,
+    )
     const differing = keys.filter(({ differs }) => differs)
     const found: ListedKey[] = []
     let results: KeyResult[] = []

@@ -1,5 +1,6 @@
 import {
   areSmall,
+  type BucketOptions,
   type ConditionalMint,
   canReplaceAll,
   compareStamps,
@@ -18,9 +19,9 @@ import {
 } from '@caskade/cluster/internal'
 import { copyBytes, type Entry } from '@caskade/engine'
 import {
+  type BucketTable,
   bucketChangingError,
   bucketLabel,
-  type KeyBucket,
   type MultiMasterBucket,
 } from '../../keyspace/bucket-table.js'
 import type { RecordOperation } from '../../keyspace/operations.js'
@@ -124,7 +125,7 @@ export interface KeyRead {
  * Submits single-key quorum reads and writes to the cluster's multi-master coordinator. `QuorumRun`,
  * `ConditionalLeader`, `MultiMasterRoute` and `BucketPages` call it.
  *
- * It rejects requests for buckets that are being created or deleted, applies default TTLs, hides expired siblings, and
+ * It rejects requests for buckets that are being changed, applies default TTLs, hides expired siblings, and
  * delays write results under backpressure.
  */
 export class MultiMaster {
@@ -264,7 +265,7 @@ export class MultiMaster {
     deadlineMs: number,
     done: ResultCallback,
   ): void {
-    if (!admits(this.#localMember.buckets?.stored.of(key), bucket, done)) return
+    if (!admits(this.#localMember.buckets?.stored, key, bucket, done)) return
     const { requests } = this.#localMember.node
     const { level, r, context: sessionContext, isForUpdate, isPlain, isHeadOnly, widensTo } = options
     const id = requests.nextId()
@@ -298,7 +299,7 @@ export class MultiMaster {
     deadlineMs: number,
     done: ResultCallback,
   ): void {
-    if (!admits(this.#localMember.buckets?.of(key), bucket, done)) return
+    if (!admits(this.#localMember.buckets, key, bucket, done)) return
     const { node } = this.#localMember
     const { requests } = node
     const name = bucket.multiMaster
@@ -368,12 +369,19 @@ export class MultiMaster {
 }
 
 /**
- * Whether `bucket`, which the caller may have looked up in an earlier topology, is still the key's `current` one and is
+ * Whether `bucket`, which the caller may have looked up in an earlier topology, is still that of the key and is
  * active. If not, `done` gets an error.
  */
-function admits(current: KeyBucket | undefined, bucket: MultiMasterBucket, done: ResultCallback): boolean {
+function admits(
+  table: BucketTable | undefined,
+  key: Uint8Array,
+  bucket: MultiMasterBucket,
+  done: ResultCallback,
+): boolean {
+  const current = table?.of(key)
   const isSame = current?.multiMaster === bucket.multiMaster && current.since === bucket.since
   if (isSame && current.state === 'active') return true
+  if (bucket.moveStep !== undefined && bucket.moveStep === table?.move?.step) return true
   const { message } = bucketChangingError(current === undefined || current.state === 'active' ? bucket : current)
   queueMicrotask(() => done({ status: 'error', code: 'CASKADE_UNAVAILABLE', message }))
   return false
@@ -424,9 +432,11 @@ const asPromise = (submit: (done: ResultCallback) => void): Promise<SuccessResul
 export const errorOf = ({ code, message }: ErrorResult): RequestError =>
   new RequestError(code === 'CASKADE_CONDITION' ? 'CASKADE_CONDITION_FAILED' : code, message)
 
+export const valueBytesMaxIn = (resolution: BucketOptions['resolution']): number =>
+  resolution.rule === 'lww' ? valuesBytesMax : Math.floor(valuesBytesMax / resolution.siblingsMax)
+
 export function checkValueBytes(bucket: MultiMasterBucket, bytes: number): void {
-  const { resolution } = bucket.replication
-  const bytesMax = resolution.rule === 'lww' ? valuesBytesMax : Math.floor(valuesBytesMax / resolution.siblingsMax)
+  const bytesMax = valueBytesMaxIn(bucket.replication.resolution)
   if (bytes > bytesMax)
     throw new RequestError(
       'CASKADE_TOO_LARGE',

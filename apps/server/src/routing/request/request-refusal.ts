@@ -1,5 +1,10 @@
 import { multiMasterKeyBytesMax } from '@caskade/cluster/internal'
-import { type BucketTable, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import {
+  type BucketTable,
+  bucketChangingError,
+  bucketLabel,
+  type MultiMasterBucket,
+} from '../../keyspace/bucket-table.js'
 import { type KeyList, keyProblem } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Request } from './request.js'
@@ -22,8 +27,18 @@ export function refusalOf(request: Request, table: BucketTable | undefined): Req
     if (problem === undefined || request.isPage?.(i) === true) continue
     if (!isEmpty(request, i) || request.allowsEmptyKey !== true) return new RequestError('CASKADE_INVALID_KEY', problem)
   }
+  // Only a request that cannot wait any longer gets here. Other nodes may be writing to the target already.
+  if (buckets?.held?.phase === 'closed' && isHeld(buckets, request)) return bucketChangingError(buckets.move!)
   const byBucket = buckets && bucketProblem(buckets, request)
   return byBucket === undefined ? undefined : new RequestError('CASKADE_WRONG_BUCKET_KIND', byBucket)
+}
+
+/** Whether the request has a key in the window of a move. */
+function isHeld({ held }: BucketTable, request: Request): boolean {
+  for (let i = 0; i < request.keyCount && held !== undefined; i++)
+    if (held.has(request.keyBytes(i), request.keyStart(i), request.keyEnd(i)) && isInFirstDatabase(request, i))
+      return true
+  return false
 }
 
 /** Returns an error message if a key is too long for its multi-master bucket. */
@@ -72,5 +87,13 @@ function bucketProblem(buckets: BucketTable, request: Request): string | undefin
     first ??= bucket
     hasStrongKeys ||= bucket === undefined
   }
-  return first && request.bucketProblem(first, hasStrongKeys)
+  return first && request.bucketProblem(first, hasStrongKeys, hasStrongKeys && areStrongKeysMoving(buckets, request))
+}
+
+function areStrongKeysMoving(buckets: BucketTable, request: Request): boolean {
+  for (let i = 0; i < request.keyCount; i++) {
+    const key = request.keyBytes(i).subarray(request.keyStart(i), request.keyEnd(i))
+    if (bucketAt(buckets, request, i) === undefined && !buckets.isMoving(key)) return false
+  }
+  return true
 }

@@ -35,9 +35,10 @@ export interface Request extends KeyList {
   isPage?(index: number): boolean
   /**
    * Returns the reason why the request cannot use a key of this multi-master bucket, or `undefined` if it can.
-   * `hasStrongKeys` says whether the request also has keys in strong buckets.
+   * `hasStrongKeys` says whether the request also has keys in strong buckets, and `areMoving` whether all of those
+   * are part of a move.
    */
-  bucketProblem(bucket: MultiMasterBucket, hasStrongKeys: boolean): string | undefined
+  bucketProblem(bucket: MultiMasterBucket, hasStrongKeys: boolean, areMoving: boolean): string | undefined
   /** Returns the stored keys, without duplicates, that a transaction must lock for this request. */
   lockedKeys(): Transaction['keys']
 }

@@ -15,7 +15,7 @@ test.each<[string, Partial<Topology>]>([
   const rig = new ChangeRig(fields)
   const lines = [...rig.write('a=1@5'), ...rig.receive(2, 'request', 'a=1'), ...rig.switchTo({})]
   expect([lines, storedMarks(rig), rig.feed.wakeAtMs, rig.ages]).toEqual([[], 0, Number.POSITIVE_INFINITY, {}])
-  expect([rig.feed.hasMarks('1', new Uint8Array()), rig.feed.published]).toEqual([false, 0])
+  expect([rig.feed.hasMarks('1', () => true), rig.feed.published]).toEqual([false, 0])
 })
 
 describe('publication begins', () => {

@@ -53,9 +53,9 @@ export class ChangeFeed implements ColdReceiver {
     return this.#publishedBefore + (this.#publication?.publisher.published ?? 0)
   }
 
-  /** Whether this node may have unpublished changes of the bucket's keys with this prefix. */
-  hasMarks(bucket: string, prefix: Uint8Array): boolean {
-    return this.#publication?.hasMarks(this.#deps.routes.bucket(bucket)?.number ?? -1, prefix) === true
+  /** Whether this node may have unpublished changes of the bucket's selected client keys. */
+  hasMarks(bucket: string, isSelected: (key: Uint8Array) => boolean): boolean {
+    return this.#publication?.hasMarks(this.#deps.routes.bucket(bucket)?.number ?? -1, isSelected) === true
   }
 
   get wakeAtMs(): number {

@@ -273,7 +273,7 @@ describe('a node that learns late of the history', () => {
 
   test('lags in all buckets until it has marked the records after its fence', () => {
     const rig = late()
-    const hasMarks = () => rig.feed.hasMarks('1', Buffer.from('a'))
+    const hasMarks = () => rig.feed.hasMarks('1', (key) => key[0] === 0x61)
     expect([rig.ages, hasMarks()]).toEqual([{ all: 25_000 }, true])
     expect(['b1=1@50000', 'b2=1@50001'].map((text) => isUnpublished(rig, text))).toEqual([false, true])
     rig.turn()
@@ -347,12 +347,9 @@ test('hasMarks() looks at the prefix of marks in memory, and at the bucket of sp
     ['2', 'by'],
     ['3', 'ax'],
   ] as const
-  expect(cases.map(([bucket, prefix]) => rig.feed.hasMarks(bucket, Buffer.from(prefix)))).toEqual([
-    true,
-    false,
-    true,
-    false,
-  ])
+  expect(
+    cases.map(([bucket, prefix]) => rig.feed.hasMarks(bucket, (key) => Buffer.from(key).toString().startsWith(prefix))),
+  ).toEqual([true, false, true, false])
 })
 
 test('the entries for a member are split into messages of about 64 KiB, and none goes to an unknown member', () => {

@@ -13,7 +13,7 @@ import type { ChangeMarks } from '../replication/local-replica.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { replyStatus } from '../replication/reply-status.js'
 import type { RoutingTable } from '../replication/route.js'
-import { bucketOfKey, clientKeyHasPrefix } from '../replication/stored-key.js'
+import { bucketOfKey, clientKeyOf } from '../replication/stored-key.js'
 import { EarlyMarks } from './early-marks.js'
 import {
   allBuckets,
@@ -177,13 +177,13 @@ export class Publication implements ChangeMarks, ColdReceiver {
     return Math.max(this.#scanAfterMs ?? Number.POSITIVE_INFINITY, historyMs)
   }
 
-  /** Whether changes of the bucket's keys with this prefix may be unpublished. */
-  hasMarks(bucket: number, prefix: Uint8Array): boolean {
+  /** Whether changes of the bucket's selected client keys may be unpublished. */
+  hasMarks(bucket: number, isSelected: (key: Uint8Array) => boolean): boolean {
     const { all, spilled } = this.#marks
     return (
       this.#scanAfterMs !== undefined ||
       spilled.groups.values().some((group) => group.bucket === bucket) ||
-      all.some(({ key }) => bucketOfKey(key) === bucket && clientKeyHasPrefix(key, prefix))
+      all.some(({ key }) => bucketOfKey(key) === bucket && isSelected(clientKeyOf(key)))
     )
   }
 

@@ -1,6 +1,7 @@
-import { asMultiMaster, asMultiMasterReset, encodeMultiMasterState } from '@caskade/engine/internal'
+import { asMultiMaster, asMultiMasterReset, bufferOf, encodeMultiMasterState } from '@caskade/engine/internal'
 import type { HistoryWrite } from '../../port/history-journal.js'
-import { isDeleted, type Topology } from '../../port/topology.js'
+import { isInWindow, isLeft } from '../../port/key-move.js'
+import { type BucketPrefix, isDeleted, type Topology } from '../../port/topology.js'
 import { contextOf } from '../record/context-format.js'
 import { sameBytes } from '../record/merge-records.js'
 import { hasVisibleSibling, recordVersion, visibleSiblings } from '../record/read-record.js'
@@ -59,17 +60,35 @@ const hasExpired = (record: Uint8Array, wallMs: number): boolean =>
   !hasVisibleSibling(record, wallMs) && !decodeRecord(record).siblings.some(({ tombstone }) => tombstone)
 
 /**
- * Returns a test of whether clients see a stored key. They do not once its prefix has moved to another store. Only
- * tombstones are left of such keys, whose events would delete the other store's keys in a mirror.
+ * Returns a test of whether clients see a stored key. They do not while it belongs to another store. The
+ * tombstones of such keys would delete the other store's keys in a mirror.
  */
 export function visibleKeys(topology: Topology): (key: Uint8Array) => boolean {
-  const prefixes = (topology.prefixes ?? []).filter(({ state }) => state !== 'creating')
+  const { keyMove } = topology
+  const stored = (topology.prefixes ?? []).filter(({ state }) => state !== 'creating')
+  const without = (state: BucketPrefix['state']) => stored.filter((each) => each.state !== state)
+  const inTarget = visibleAmong(topology, without('leaving'))
+  if (keyMove === undefined) return inTarget
+  const inSource = visibleAmong(topology, without('arriving'))
+  return (key) => (isLeft(keyMove, nameOf(key)) ? inSource(key) : inTarget(key))
+}
+
+const nameOf = (key: Uint8Array): string => bufferOf(clientKeyOf(key)).toString('latin1')
+
+/** Whether a key move is copying this stored key, so that clients may see it at any moment. */
+export const isBeingCopied = ({ keyMove }: Topology, key: Uint8Array): boolean =>
+  keyMove?.window?.phase === 'closed' && isInWindow(keyMove.window, nameOf(key))
+
+function visibleAmong(topology: Topology, prefixes: readonly BucketPrefix[]): (key: Uint8Array) => boolean {
   const bytesOf = ({ prefix }: { prefix: string }): Uint8Array => Buffer.from(prefix)
   const longestFirst = prefixes
     .map((each) => ({ bytes: bytesOf(each), bucket: topology.buckets.find(({ name }) => name === each.multiMaster) }))
     .sort((a, b) => b.bytes.length - a.bytes.length)
   const inUse = new Set(topology.buckets.filter((bucket) => !isDeleted(topology, bucket)).map(({ number }) => number))
-  const withPrefix = new Set(longestFirst.map(({ bucket }) => bucket?.number))
+  const named = new Set(
+    topology.prefixes?.flatMap(({ state, multiMaster }) => (state === 'creating' ? [] : multiMaster)),
+  )
+  const withPrefix = new Set(topology.buckets.filter(({ name }) => named.has(name)).map(({ number }) => number))
   return (key) => {
     const number = bucketOfKey(key)
     if (!withPrefix.has(number)) return inUse.has(number)

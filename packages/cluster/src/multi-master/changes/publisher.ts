@@ -11,7 +11,7 @@ import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { bucketOfKey, leafOfKey } from '../replication/stored-key.js'
 import { hasMajority, majorityRead, readBytesMax, readsMaxOf } from './majority-read.js'
 import { cellOf, isResetKey, type MarkedRecord } from './mark-format.js'
-import { isOversized, resetKeyOf, resetWrite, stateWrite, visibleKeys } from './published-state.js'
+import { isBeingCopied, isOversized, resetKeyOf, resetWrite, stateWrite, visibleKeys } from './published-state.js'
 import { SharedBudget } from './shared-budget.js'
 import { groupIdOf } from './spilled-marks.js'
 
@@ -134,8 +134,12 @@ export class Publisher {
     this.#isVisible = visibleKeys(this.#deps.routes.topology)
   }
 
-  /** Whether the history gets this stored key. A replica decides that by its own topology, which may be newer. */
+  /** Whether the history may get this stored key. A replica decides that by its own topology, which may be newer. */
   publishes(key: Uint8Array): boolean {
+    return this.#publishesNow(key) || isBeingCopied(this.#deps.routes.topology, key)
+  }
+
+  #publishesNow(key: Uint8Array): boolean {
     return this.#isVisible(key) || isResetKey(key)
   }
 
@@ -218,7 +222,7 @@ export class Publisher {
       const queued = keys[taken]!
       const { key, isDone } = queued
       this.#dequeue(queued)
-      if (isDone || !this.publishes(key)) continue
+      if (isDone || !this.#publishesNow(key)) continue
       let each = batch.find(key)
       if (each === undefined) {
         each = { key, leaf: leafOfKey(key), requests: undefined, record: undefined, hasFailed: false }

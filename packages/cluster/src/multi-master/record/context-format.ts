@@ -104,6 +104,9 @@ export function decodeContext(bytes: Uint8Array): Context {
   }
 }
 
+/** Whether an encoded context, which may be malformed, names this stored key. */
+export const isContextOf = (bytes: Uint8Array, key: Uint8Array): boolean => readU32(bytes, keyHashAt) === crc32(key)
+
 /** Throws CASKADE_BAD_CONTEXT if the context belongs to another key. */
 export function checkContextKey({ keyHash }: Context, key: Uint8Array): void {
   if (keyHash !== crc32(key)) throw badContext('it belongs to another key')

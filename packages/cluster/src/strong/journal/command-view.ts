@@ -107,6 +107,12 @@ export function writeNothing(store: PartitionStore): void {
   view.deleteHidden(hiddenKind.token, new Uint8Array())
 }
 
+/** Leaves the running command's writes so far out of the history. Their index entries stay. */
+export function omitFromHistory(store: PartitionStore): void {
+  const view = store as CommandView
+  view.omitFromHistory()
+}
+
 /**
  * Returns the running command to the node that forwarded it. The command has written nothing, and its reply asks that
  * node to run it as a transaction. To preserve pipeline order, the leader also rejects the commands that the node sent
@@ -292,6 +298,10 @@ export class CommandView implements PartitionStore {
 
   get hasIndexes(): boolean {
     return (this.#derived?.catalog?.indexes?.length ?? 0) > 0
+  }
+
+  omitFromHistory(): void {
+    this.#derived?.takeBack()
   }
 
   /** Adds the change history record that lists the command's writes. Call it once, after the command has run. */

@@ -303,14 +303,16 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
     this.#history.catalog = topology.catalog
     this.#transactions.steps.hasHistory = topology.catalog?.value.history !== undefined
     this.#transactions.hasIndexes = (topology.catalog?.value.indexes?.length ?? 0) > 0
+    const { keyMove } = topology
     const buckets = Buffer.from(
-      JSON.stringify(
-        (topology.prefixes ?? []).map(({ prefix, multiMaster, state, ttlMs }) => [
+      JSON.stringify([
+        ...(topology.prefixes ?? []).map(({ prefix, multiMaster, state, ttlMs }) => [
           prefix,
           multiMaster || (state === 'active' ? 0 : state),
           ttlMs || 0,
         ]),
-      ),
+        ...(keyMove === undefined ? [] : [keyMove.left, keyMove.window?.phase === 'closed' && keyMove.window.gte]),
+      ]),
     )
     this.#node.view.bucketsChecksum = this.#transactions.steps.bucketsChecksum = markedHash(buckets, 0, buckets.length)
     this.#members.adopt(topology)

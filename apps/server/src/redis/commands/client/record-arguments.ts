@@ -11,6 +11,9 @@ export const argumentsPerOperation = 5
 export const tail = { level: 0, since: 1, lane: 2, serial: 3, isRetry: 4 } as const
 export const readTail = 2
 export const writeTail = 5
+export const contextPrefix = 0x40
+/** The `level` of an update, followed by the version that it has read. */
+export const updateLevel = /^(\w*) IFVERSION (\d+)( MERGES)?$/i
 /** Maximum time to live: more than 100,000 years. */
 const ttlMaxMs = 2 ** 52
 
@@ -75,8 +78,14 @@ export class WriteArguments implements OperationReader {
   }
 
   accepts(index: number, version: number): boolean {
+    const args = this.#args
     const condition = at(index, field.condition)
-    return version === (this.#args.is(condition, '@') ? 0 : wholeNumber(this.#args, condition, 'a version'))
+    if (args.bytes[args.start(condition)] !== contextPrefix)
+      return version === wholeNumber(args, condition, 'a version')
+    if (args.length(condition) === 1) return version === 0
+    // An update has read the key in a multi-master bucket, which it has left since.
+    if (updateLevel.test(args.text(args.count - writeTail + tail.level))) return false
+    throw new RangeError('a context needs a multi-master bucket, but the key is in a strong bucket')
   }
 
   valueBytes(): Uint8Array {

@@ -1,4 +1,4 @@
-import type { Level } from '@caskade/cluster/internal'
+import { isContextOf, type Level, storedKey } from '@caskade/cluster/internal'
 import { type MultiMasterBucket, needsStrongError, quorumAdvice } from '../../../keyspace/bucket-table.js'
 import { argumentsOf, type CommandArguments } from '../../../keyspace/command-arguments.js'
 import { encodeRedisCommand } from '../../../keyspace/forwarded-command-format.js'
@@ -9,16 +9,19 @@ import type { ConditionalWrite } from '../../../routing/multi-master/conditions/
 import { entryOf, needsMajority, type ReadOptions, readBefore } from '../../../routing/multi-master/multi-master.js'
 import type { QuorumOptions } from '../../../routing/multi-master/quorum-run.js'
 import type { RecordCommandSpec } from '../../command.js'
-import { argumentsPerOperation, field, readTail, tail, WriteArguments, writeTail } from './record-arguments.js'
+import {
+  argumentsPerOperation,
+  contextPrefix,
+  field,
+  readTail,
+  tail,
+  updateLevel,
+  WriteArguments,
+  writeTail,
+} from './record-arguments.js'
 import { writeRecord } from './record-commands.js'
 
 const levels: readonly Level[] = ['one', 'quorum', 'all', 'eventual']
-const contextPrefix = 0x40
-/**
- * The `level` of an update, followed by the version that it has read. Strong partitions ignore that argument, so their
- * leaders may be of any release.
- */
-const updateLevel = /^(\w*) IFVERSION (\d+)( MERGES)?$/i
 const scratchOperations = new WriteArguments()
 
 const usualRead: QuorumOptions = { access: 'read', read: { isPlain: true }, returnsContext: true }
@@ -123,6 +126,14 @@ function writeInBucket(
   const isOrdered = needsMajority(bucket, quorum?.level, quorum?.r)
   // An update need not fail after a concurrent write if its caller merges the siblings that it leaves.
   if (update !== null && isOrdered && (update[3] === undefined || bucket.replication.resolution.rule === 'lww'))
+    return conditionalWrite(args, update[2]!, bucket, quorum)
+  // The key has moved here since the update read it, so its version fails, and the client reads it again.
+  if (
+    update !== null &&
+    condition !== undefined &&
+    condition.length > 1 &&
+    !isContextOf(condition.subarray(1), storedKey(bucket.replication.number, args.view(1)))
+  )
     return conditionalWrite(args, update[2]!, bucket, quorum)
   const keepsExpiry = operations.expiryOf(0, 0) === undefined
   const access = type === 'delete' || keepsExpiry ? 'check' : 'overwrite'

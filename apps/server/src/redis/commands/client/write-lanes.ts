@@ -3,6 +3,7 @@ import { tokenKeys, tokenMs } from '@caskade/cluster/internal'
 import { copyBytes, slotOfKey, valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import type { CommandContext } from '../../command-context.js'
+import { ReplyError } from '../../record-type.js'
 import { argumentsPerOperation, tail, wholeNumber, writeTail } from './record-arguments.js'
 
 /*
@@ -20,7 +21,7 @@ const value = Buffer.alloc(16)
 
 /** Calls `run` at most once for the idempotency token of this CASKADE.WRITE. A retry returns the stored result. */
 export function runOnce(
-  { store, now, partitionCount = 1 }: CommandContext,
+  { store, now, partitionCount = 1, localMember }: CommandContext,
   args: CommandArguments,
   run: () => number,
 ): number {
@@ -39,6 +40,13 @@ export function runOnce(
           'idempotency token',
       )
   }
+  // A first attempt that ran in a multi-master bucket has left no token.
+  const isRetry = args.is(args.count - writeTail + tail.isRetry, '1')
+  if (isRetry && localMember?.hasMovedSince?.(args.view(1), now - tokenMs))
+    throw new ReplyError(
+      'ERR CASKADE_UNCERTAIN the write cannot be retried safely, because its key has moved to another bucket: read ' +
+        'the key to find out whether an earlier attempt was applied',
+    )
   return store.atomic(() => {
     const result = run()
     // Store the result even if nothing was written. Otherwise a delayed duplicate of the command might write.

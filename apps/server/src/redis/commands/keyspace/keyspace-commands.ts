@@ -4,6 +4,7 @@ import { inTurns, listing, Pause, prepareStepWork, runToCompletion, type Steps }
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { databaseOf, inDatabase } from '../../../keyspace/key-view.js'
 import { keysOf, withoutDatabasePrefix } from '../../../keyspace/keys.js'
+import type { RequestError } from '../../../keyspace/request-error.js'
 import type { EntryPage } from '../../../routing/multi-master/bucket-listing.js'
 import { keysMatching, readsAllKeys } from '../../acl-checks.js'
 import { limitReply } from '../../caskade-limits.js'
@@ -252,18 +253,18 @@ async function scanPartitions(session: Session, start: ScanOptions & { cursor: s
   const position = await positionInCluster(session, start.cursor)
   if (position === undefined) return (out) => out.error(unknownCursor)
   const limit = Math.min(start.count, scannedMax)
+  const range = { database, limit, partitions: position.partitions, ...narrowed }
   const {
     entries,
     last,
     order = 'key',
-  } = await node.router.list({
-    database,
-    after: position.after,
-    order: position.order,
-    limit,
-    partitions: position.partitions,
-    ...narrowed,
-  })
+  } = await node.router
+    .list({ ...range, after: position.after, order: position.order })
+    .catch((error: RequestError) => {
+      // A key move has upset the order of the stores. SCAN may return a key twice, so it starts again in key order.
+      if (error.code !== 'CASKADE_BAD_CURSOR') throw error
+      return node.router.list({ ...range, order: 'key' })
+    })
   const cursor = nextCursor(session, { ...position, order }, last)
   await sendCursorToLeader(node, cursor)
   return (out) => scanReply(session, start, entries, cursor, out)
@@ -288,7 +289,8 @@ async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
   const first = starts[Math.floor(random() * starts.length)]
   for (const start of first === undefined ? [new Uint8Array()] : [first, new Uint8Array()])
     for (let after: Uint8Array | undefined = start; after !== undefined;) {
-      const { entries, last }: EntryPage = await router.list({ after, database, order: 'store', limit: randomChoices })
+      const order = router.clusterParts!.listing.lastMoveOf({ database }) === undefined ? 'key' : 'store'
+      const { entries, last }: EntryPage = await router.list({ after, database, order, limit: randomChoices })
       const chosen = entries[Math.floor(random() * entries.length)]
       if (chosen !== undefined) return (out) => out.bulkBytes(withoutDatabasePrefix(database, chosen.key))
       after = last

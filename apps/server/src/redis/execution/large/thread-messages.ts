@@ -26,7 +26,7 @@ export interface ThreadJob extends LargeJob {
   readonly valueBytesMax: number
   readonly pageBytes: number
   readonly partitionCount: number
-  readonly topology: Pick<Topology, 'prefixes' | 'buckets'>
+  readonly topology: Pick<Topology, 'prefixes' | 'buckets' | 'keyMove'>
   /** The enabled keyspace notification classes. Empty if notifications are off. */
   readonly eventClasses: string
   /** The source code of the scripts that the command names by SHA. */

@@ -63,7 +63,7 @@ class ThreadRun implements LargeRun, ThreadListener {
     this.#thread = thread
     this.#notify = notify
     const { limits, valueBytesMax, collections, notifications, scripts, localMember } = node
-    const { prefixes, buckets } = localMember!.node.topology!
+    const { prefixes, buckets, keyMove } = localMember!.node.topology!
     const single =
       job.command[0] === commandKind.transaction ? undefined : forwardedRequest(node, job.command)?.commands[0]
     const source = single?.command.script?.bySha ? scripts.cache.named(single.args)?.source : undefined
@@ -76,7 +76,7 @@ class ThreadRun implements LargeRun, ThreadListener {
       valueBytesMax,
       pageBytes: collections.pageBytes,
       partitionCount: localMember!.partitionCount,
-      topology: { buckets, ...(prefixes && { prefixes }) },
+      topology: { buckets, ...(prefixes && { prefixes }), ...(keyMove && { keyMove }) },
       eventClasses: notifications.isOn ? notifications.setting.classes : '',
       sources: source === undefined ? [] : [source],
     }

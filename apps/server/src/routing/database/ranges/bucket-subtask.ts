@@ -48,8 +48,11 @@ export class BucketSubtask {
     const { action, bucket: bucketSpec } = this.#request
     const completed = this.#request.partitions
     if ((node.topology?.epoch ?? 0) < bucketSpec!.epoch) return failedSubtask(partitionError('unavailable'))
-    const bucket = localMember.buckets?.multiMaster.find(({ bytes }) => keyName(bytes) === bucketSpec!.prefix)
-    // The bucket has been deleted, so it was empty and there is nothing left to do.
+    const { prefix, name } = bucketSpec!
+    const bucket = localMember.buckets?.multiMaster.find(
+      ({ bytes, multiMaster }) => keyName(bytes) === prefix && (name ?? multiMaster) === multiMaster,
+    )
+    // The bucket has been deleted, so it has no keys any more.
     if (bucket === undefined) return { count: 0, completed }
     const endMs = runtime.nowMs() + limits.ms
     let last: string | undefined = this.#request.after

@@ -14,6 +14,14 @@ export type RangeAction =
   | { readonly name: 'collect' }
   | { readonly name: 'index'; readonly number: number }
   | { readonly name: 'unindex' }
+  | MoveAction
+
+/** Work of the key move's `step`: copying its closed window, or deleting records that belong to the other store. */
+export interface MoveAction {
+  readonly name: 'move'
+  readonly work: 'copy' | 'sweepSource' | 'sweepTarget'
+  readonly step: number
+}
 
 export interface SubtaskBounds {
   readonly partitions: readonly number[]
@@ -31,6 +39,8 @@ export interface ClearQuorum {
 
 export interface SubtaskBucket extends ClearQuorum {
   readonly prefix: string
+  /** The name of the bucket's store. During a move, a prefix has two. Release 0.6.0 omits it. */
+  readonly name?: string
   /**
    * The epoch of a topology that contains the bucket. A node with an older topology fails the request, because it may
    * not know the bucket yet.
@@ -91,4 +101,19 @@ export function decodeLeased(bytes: Uint8Array): { id: string; command: Uint8Arr
   const reader = new ByteReader()
   reader.reset(bytes, 1)
   return { id: Buffer.from(reader.shortBytes()).toString(), command: reader.bytes(reader.remaining) }
+}
+
+/** Wraps an `operations` or `deletions` command so that it runs only while `step` is the latest of the key move. */
+export function encodeMoveWrite(step: number, command: Uint8Array): Uint8Array {
+  const writer = new ByteWriter(9 + command.length)
+  writer.u8(commandKind.moveWrite)
+  writer.u53(step)
+  writer.bytes(command)
+  return writer.buffer.subarray(0, writer.length)
+}
+
+export function decodeMoveWrite(bytes: Uint8Array): { step: number; command: Uint8Array } {
+  const reader = new ByteReader()
+  reader.reset(bytes, 1)
+  return { step: reader.u53(), command: reader.bytes(reader.remaining) }
 }

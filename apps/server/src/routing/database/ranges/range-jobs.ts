@@ -14,6 +14,7 @@ import type { LeaderExecutor } from '../../strong/leader-executor.js'
 import { BucketSubtask } from './bucket-subtask.js'
 import { asClientTask } from './client-task.js'
 import { type Lease, LeasedWork, leaseWaitMs, type PollResponse } from './leased-work.js'
+import { MoveSubtask, runMoveWrite } from './move-subtask.js'
 import { RangeCursors } from './range-cursors.js'
 import {
   type ClearQuorum,
@@ -45,6 +46,8 @@ export interface RangeJob {
   readonly bucket?: MultiMasterBucket | undefined
   readonly quorum?: ClearQuorum | undefined
   readonly after?: Uint8Array | undefined
+  /** Whether the first failure of a subtask ends the job. */
+  readonly isOnce?: boolean
   /** The partitions to process. Defaults to all. */
   readonly partitions?: Iterable<number> | undefined
   /**
@@ -115,7 +118,7 @@ export interface RangeJobsDeps extends SubtaskDeps {
 }
 
 /**
- * Runs scatter-gather jobs over key ranges: counts, bulk deletions (clears), garbage collection and index maintenance.
+ * Runs scatter-gather jobs over key ranges: counts, clears, garbage collection, index maintenance and key moves.
  * `ClusterEnv` owns it, and `StrongRoute` and `MultiMasterRoute` also start jobs. See
  * docs/internals/cluster/range-jobs.md.
  *
@@ -148,6 +151,7 @@ export class RangeJobs implements SubtaskHost {
     leader.commandHandlers.set(commandKind.leased, (store, command, partition) =>
       this.#runLeased(store, command, partition),
     )
+    leader.commandHandlers.set(commandKind.moveWrite, (store, command) => runMoveWrite(localMember, store, command))
     localMember.peers.handlers
       .set('range-subtask', (request: SubtaskRequest) => this.#accept(request))
       .set('range-poll', ({ handle }: SubtaskPoll) => this.#subtasks.poll(handle) ?? null)
@@ -188,6 +192,7 @@ export class RangeJobs implements SubtaskHost {
     const { action } = job
     const bucket = job.bucket && {
       prefix: keyName(job.bucket.bytes),
+      name: job.bucket.multiMaster,
       epoch: node.topology!.epoch,
       inKeyOrder: prefersKeyIndex(localMember, job.bucket, job.ranges[0]!),
       ...job.quorum,
@@ -235,7 +240,7 @@ export class RangeJobs implements SubtaskHost {
       )
       const hasTime =
         failedMs < Math.max(failureTimeoutMs, Math.min(runtime.nowMs() - failedMs - beganMs, failureTimeoutMsMax))
-      if (error !== undefined && !(hasTime && isRetryable(error.code))) failure ??= errorOf(error)
+      if (error !== undefined && (job.isOnce || !(hasTime && isRetryable(error.code)))) failure ??= errorOf(error)
       running.delete(leader)
     }
 
@@ -325,9 +330,14 @@ export class RangeJobs implements SubtaskHost {
 
   async #runSubtask(request: SubtaskRequest, lease: Lease): Promise<SubtaskResult> {
     let result!: SubtaskResult
-    const isBackground = request.action.name === 'index' || request.action.name === 'unindex'
+    const { action } = request
+    const isBackground = action.name === 'index' || action.name === 'unindex'
     await this.#tasks.runOnce('range-subtask', isBackground ? 'shared' : 'full', async (round) => {
-      result = await new (request.bucket === undefined ? SubtaskRun : BucketSubtask)(this, request, lease, round).run()
+      const subtask =
+        action.name === 'move'
+          ? new MoveSubtask(this, request, action, round)
+          : new (request.bucket === undefined ? SubtaskRun : BucketSubtask)(this, request, lease, round)
+      result = await subtask.run()
     })
     return result
   }

@@ -4,7 +4,9 @@ import { compareSlices, kindOf, type TaskRound, tagIs } from '@caskade/engine/in
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { keyName } from '../../../keyspace/keys.js'
 import type { LocalMember } from '../../member/local-member.js'
+import type { BucketKeys } from '../../multi-master/bucket-keys.js'
 import type { BucketPages, ListedKey } from '../../multi-master/bucket-pages.js'
+import type { MultiMaster } from '../../multi-master/multi-master.js'
 import { partitionError } from '../../request/partition-error.js'
 import type { ClusterScans } from '../../strong/cluster-scans.js'
 import type { Partitions } from '../../strong/partitions.js'
@@ -23,7 +25,9 @@ export const subtaskLimits = { ms: 1000, keys: 1 << 20, batchKeys: 32_768, batch
 export interface SubtaskDeps {
   readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'partitionOf' | 'buckets' | 'timeouts'>
   readonly partitions: Pick<Partitions, 'execute'>
-  readonly scans: Pick<ClusterScans, 'list'>
+  readonly scans: Pick<ClusterScans, 'list' | 'page'>
+  readonly bucketKeys: Pick<BucketKeys, 'fromKeyIndexes'>
+  readonly multiMaster: Pick<MultiMaster, 'readEach' | 'submitWrite' | 'deadlineMs'>
   readonly bucketPages: Pick<BucketPages, 'next'>
 }
 

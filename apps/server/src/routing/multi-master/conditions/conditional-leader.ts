@@ -80,6 +80,10 @@ export class ConditionalLeader {
     return queued.result
   }
 
+  hasWrites(isSelected: (key: Uint8Array) => boolean): boolean {
+    return this.#queues.keys().some((name) => isSelected(Buffer.from(name, 'latin1')))
+  }
+
   async #drain(name: string, first: QueuedWrite): Promise<void> {
     const queue: KeyQueue = { writes: [first], retries: 0, readAgeMsMax: defaultNodeConfig.resendIntervalMs }
     this.#queues.set(name, queue)

@@ -12,10 +12,12 @@ import {
   type BucketTable,
   bucketChangingError,
   isMultiMaster,
+  type KeyBucket,
   type KeySpan,
   type MultiMasterBucket,
+  storeLayoutIn,
 } from '../../../keyspace/bucket-table.js'
-import { keyName } from '../../../keyspace/keys.js'
+import { overlaps } from '../../../keyspace/moving-keys.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import type { Deadline } from '../../request/request-timeouts.js'
 import { entryOf, valueBytesOf } from '../multi-master.js'
@@ -60,6 +62,17 @@ export class MergedIndex implements IndexReader {
     return this.#table?.spansIn(IndexShape.of(this.#index).keys) ?? []
   }
 
+  /** A bucket with keys of the index that is being created or deleted, or whose keys are being copied. */
+  get #closed(): Pick<KeyBucket, 'prefix'> | undefined {
+    const { held, move } = this.#table ?? {}
+    if (held?.phase === 'closed' && overlaps(held, IndexShape.of(this.#index).keys)) return move
+    return this.#spans.find(({ bucket }) => bucket !== undefined && bucket.state !== 'active')?.bucket
+  }
+
+  get #layout(): string {
+    return storeLayoutIn(this.#table, IndexShape.of(this.#index).keys)
+  }
+
   get #timeoutMs(): number {
     return (this.#deadline ?? this.#deps.localMember.timeouts.deadline()).timeoutMs
   }
@@ -74,8 +87,8 @@ export class MergedIndex implements IndexReader {
     const { runtime, node } = this.#deps.localMember
     for (const deadlineMs = runtime.nowMs() + this.#timeoutMs; ; await runtime.sleep(retryMs)) {
       const spans = this.#spans
-      const closed = spans.find(({ bucket }) => bucket !== undefined && bucket.state !== 'active')?.bucket
-      const hasChanged = (): boolean => layoutOf(this.#spans) !== layoutOf(spans)
+      const [closed, layout] = [this.#closed, this.#layout]
+      const hasChanged = (): boolean => this.#closed !== undefined || this.#layout !== layout
       try {
         const page = closed === undefined ? await this.#listIn(storesOf(spans), range) : undefined
         if (page !== undefined && !hasChanged()) return page
@@ -169,8 +182,3 @@ function storesOf(spans: readonly KeySpan[]): KeyStore[] {
 /** Whether the table gives the key to this store. The marker of a loss has no key, and concerns every query. */
 const isIn = (table: BucketTable | undefined, store: KeyStore, key: Uint8Array): boolean =>
   key.length === 0 || table?.multiMasterOf(key)?.multiMaster === store?.multiMaster
-
-const layoutOf = (spans: readonly KeySpan[]): string =>
-  JSON.stringify(
-    spans.flatMap(({ gte, bucket }) => (bucket ? [keyName(gte), bucket.multiMaster, bucket.state, bucket.since] : [])),
-  )
