@@ -50,6 +50,12 @@ test('a step of eviction, as the page of the format describes it', () => {
   expect(decodeEvictionStep(step)).toEqual({ settings, victims: [{ key: Uint8Array.of(0x61), time: 2 ** 49 }] })
 })
 
+test('a step of eviction for a bucket has its prefix after the policy', () => {
+  const stepOf = (prefix: string) => ({ settings: { maxmemory: 3, policy: 'allkeys-lru', prefix } as const, victims: [] })
+  expect(hex(encodeEvictionStep(stepOf('a')))).toBe('15' + '03' + '0d00616c6c6b6579732d6c72752061')
+  for (const step of ['', 'a b\né'].map(stepOf)) expect(decodeEvictionStep(encodeEvictionStep(step))).toEqual(step)
+})
+
 test('a transaction, as the page of the format describes it', () => {
   const get = encodeRedisCommand(3, 5, args, [0, 1])
   expect(hex(get)).toBe('0305' + '02000000' + '03000000' + '01000000' + '47455461')

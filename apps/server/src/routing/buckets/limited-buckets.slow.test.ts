@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { backup, restore } from '@caskade/backup'
 import { connect } from '@caskade/client'
+import { gates } from '@caskade/cluster/internal'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { caskade } from '../../testing/caskade-process.js'
@@ -112,6 +113,15 @@ test('a limit is refused where it would have no effect, or could evict other key
   await run('bucket del page:')
   await run('bucket del page:pinned:')
   expect(limitsOf(clients)).toBeUndefined()
+})
+
+test('a cluster takes no limit before its gate, and creates no bucket for it', async () => {
+  const { protocol } = gates.bucketLimits
+  Reflect.set(gates.bucketLimits, 'protocol', protocol + 1)
+  onTestFinished(() => void Reflect.set(gates.bucketLimits, 'protocol', protocol))
+  const clients = await emptyCluster({ nodes: 2 })
+  const { body } = await clients.http.create('page:', { kind: 'strong', maxBytes: 1 })
+  expect([body.error.code, await bucketsOf(clients)]).toEqual(['CASKADE_UPGRADE_NEEDED', []])
 })
 
 test('a limit needs the permission to write all keys of its bucket', async () => {

@@ -1,5 +1,9 @@
-import { expect, test, vi } from 'vitest'
-import { type Clients, linesOf, nestedCluster } from '../../../testing/nested-buckets.js'
+import { execFileSync } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { gates } from '@caskade/cluster/internal'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { type Clients, linesOf, nestedCluster, nodeOn } from '../../../testing/nested-buckets.js'
+import { temporaryDirectory } from '../../../testing/test-node.js'
 import { BucketIndex } from './bucket-index.js'
 
 const pollOptions = { timeout: 60_000, interval: 20 }
@@ -131,4 +135,31 @@ test('an index of a part of a bucket follows its keys to another bucket, and to 
     expect(await run('index check by-city')).toContain('Records: 1. Entries: 1.')
     await http.del('lock:user:2')
   }
+})
+
+test('before the gate, an index has one store, whichever of index and bucket comes first', async () => {
+  const { protocol } = gates.spanningIndexes
+  Reflect.set(gates.spanningIndexes, 'protocol', protocol + 1)
+  onTestFinished(() => void Reflect.set(gates.spanningIndexes, 'protocol', protocol))
+  const { http, run, attempt } = await nestedCluster()
+  for (const flag of ['', ' --prefix l', ' --prefix lock:'])
+    expect((await attempt(`index put refused city${flag}`)).err, flag).toContain('covers several buckets')
+  await run('index put by-city city --prefix lock:user:')
+  expect((await http.create('lock:user:x')).body.error.message).toContain('drop the index first')
+  expect((await http.create('lock:other:')).status).toBe(200)
+})
+
+// The first format of scoped entries and of the limits of buckets: a cluster of one with the multi-master buckets `a:`
+// and `b:`, and the strong `page:` and `page:pinned:`. Its index was built before it had records. The archive never changes.
+const archive = fileURLToPath(new URL('../../../../../../test/fixtures/spanning-indexes-v1.tar.gz', import.meta.url))
+
+test('the stored entries of the fixture are used without a build, and its limit applies', async () => {
+  const dataDir = await temporaryDirectory()
+  execFileSync('tar', ['-xzf', archive], { cwd: dataDir })
+  const node = await nodeOn(dataDir)
+  expect(await pagesOf(node, '')).toEqual([['b:0', 'page:1', 'a:2', 'b:3', 'c:4', 'a:5']])
+  const { indexes, bucketLimits } = node.server.partitions!.node.topology!.catalog!.value
+  expect(await node.server.clusterParts!.bucketIndexes.of(indexes![0]!)!.builds()).toMatchObject({ scanned: 0 })
+  expect(bucketLimits).toEqual([{ prefix: 'page:', maxBytes: 1_000_000, nested: ['page:pinned:'] }])
+  await expect.poll(() => node.run('status'), pollOptions).toContain('977 KiB; 13 B at the last count')
 })
