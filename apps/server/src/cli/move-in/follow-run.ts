@@ -125,7 +125,8 @@ export class FollowRun {
       throw new CliError(
         exitCode.failed,
         `--follow needs a strong bucket for its transactions, but its progress key ${positionKey(0)} is ` +
-          'multi-master: stop all writes to the source, and import without --follow',
+          'multi-master: run "caskade bucket del --default", import, and then move the keys with "caskade bucket put ' +
+          '--default --kind multi-master". Or stop all writes to the source, and import without --follow',
       )
     const sources = await openSources()
     retrier.markConnected()
