@@ -26,9 +26,12 @@ test.skipIf(!hasRedis)('a live Redis ends in a multi-master cluster, with its ke
   const importing = follow(source.url, http.url)
   await importing.waitForOutput('following the source')
   await source.link.run('INCR visits', 'DEL user:0', 'RPUSH queue:jobs second', 'PERSIST user:1')
+  const toMultiMaster = 'bucket put --default --kind multi-master'
+  expect((await attempt(toMultiMaster)).err).toContain('end it first')
+  // Until then, the keys have expiry times that a multi-master bucket would cut short.
+  expect((await attempt(`${toMultiMaster} --dry-run`)).out).toContain('"user:101" expires after the year 10889')
   expect((await importing.stop()).code).toBe(0)
 
-  const toMultiMaster = 'bucket put --default --kind multi-master'
   const refused = await attempt(`${toMultiMaster} --dry-run`)
   expect([refused.code, (refused.out + refused.err).match(/"queue:[\w:]+"/g)]).toEqual([
     1,
@@ -37,7 +40,11 @@ test.skipIf(!hasRedis)('a live Redis ends in a multi-master cluster, with its ke
   await run('bucket put queue: --kind strong')
   const state = { isMoving: true, visits: 1 }
   const client = (async () => {
-    while (state.isMoving) expect(await redis.last('INCR visits')).toBe(`:${++state.visits}`)
+    while (state.isMoving) {
+      const reply = await redis.last('INCR visits')
+      // A request that is slow to reach its replicas is refused without effect.
+      if (!reply.startsWith('-TRYAGAIN')) expect(reply).toBe(`:${++state.visits}`)
+    }
   })()
   await Promise.all([run(`${toMultiMaster} --wait`).finally(() => (state.isMoving = false)), client])
 

@@ -1,4 +1,4 @@
-import { type BucketOptions, multiMasterKeyBytesMax } from '@caskade/cluster/internal'
+import { type BucketOptions, expiresAtMax, multiMasterKeyBytesMax } from '@caskade/cluster/internal'
 import { isOfCollection } from '@caskade/engine'
 import { bucketLabel } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
@@ -28,6 +28,9 @@ function problemOf(entry: BucketEntry, target: StoreRule): string | undefined {
   if (isOfCollection(entry.tag))
     return 'is a hash, list, set, sorted set or stream: give it a strong bucket of its own first, or delete it'
   if (entry.key.length > multiMasterKeyBytesMax) return `is longer than ${multiMasterKeyBytesMax} bytes: rename it`
+  // `import --follow` keeps keys from expiring by such a time, from which it later computes the real one.
+  if (entry.expiresAt > expiresAtMax)
+    return 'expires after the year 10889: give it an earlier expiry, or let an unfinished "caskade import --follow" end'
   const bytesMax = valueBytesMaxIn(target)
   if (values.some(({ value }) => value.length > bytesMax)) return `has a value above ${bytesMax} bytes: shorten it`
   return undefined
@@ -45,7 +48,7 @@ export function moveNotes(source: StoreRule, target: StoreRule): string[] {
   return [
     source === undefined &&
       'The keys will refuse transactions, WATCH, scripts with several keys, collections and consistency=strong, and will not be evicted.',
-    target === undefined && 'The keys will refuse contexts and consistency=all, and their writes will need a majority.',
+    target === undefined && 'The keys will refuse contexts and consistency=all, and their writes will need a majority. If maxmemory is set, it can evict them.',
     keepsSiblings(source) && !keepsSiblings(target) && 'Concurrent writes will no longer be kept as siblings.',
     keepsSiblings(target) && !keepsSiblings(source) && 'A write without a context will add a sibling.',
     'Each key gets a new version. Backups pause until the move has ended, and a continuous one then takes a new base.',

@@ -164,6 +164,12 @@ export class BucketMoves {
         'CASKADE_UNAVAILABLE',
         `the keys of the ${bucketLabel(move)} are moving, and only one move runs at a time: wait until it has ended`,
       )
+    const { topology, records } = localMember.node
+    if ((topology ?? records).catalog?.value?.loading?.kind === 'import')
+      throw new RequestError(
+        'CASKADE_UNAVAILABLE',
+        'keys cannot move while "caskade import --follow" is loading them: end it first, or run "caskade import --finish"',
+      )
     const keys = await this.#check(passage)
     await bucketSettings.becomeCluster()
     await bucketSettings.changeTopology({ type: 'keyMove', ...passage.requestOf(keys) })
