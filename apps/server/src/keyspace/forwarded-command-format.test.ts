@@ -51,7 +51,10 @@ test('a step of eviction, as the page of the format describes it', () => {
 })
 
 test('a step of eviction for a bucket has its prefix after the policy', () => {
-  const stepOf = (prefix: string) => ({ settings: { maxmemory: 3, policy: 'allkeys-lru', prefix } as const, victims: [] })
+  const stepOf = (prefix: string) => ({
+    settings: { maxmemory: 3, policy: 'allkeys-lru', prefix } as const,
+    victims: [],
+  })
   expect(hex(encodeEvictionStep(stepOf('a')))).toBe('15' + '03' + '0d00616c6c6b6579732d6c72752061')
   for (const step of ['', 'a b\né'].map(stepOf)) expect(decodeEvictionStep(encodeEvictionStep(step))).toEqual(step)
 })

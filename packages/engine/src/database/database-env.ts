@@ -95,6 +95,8 @@ export interface IndexReader {
   list(range: PageRange): Promise<Page>
   /** Yields pages of the records in a range. It may end early if it finds none for a while. */
   sample?(range: PageRange): AsyncIterable<Pick<Page, 'entries'>>
+  /** Whether a key belongs to a multi-master bucket, so that a strong record with it is only left over from a move. */
+  isMultiMaster?(key: Uint8Array): boolean
 }
 
 /**

@@ -115,6 +115,19 @@ test('a limit is refused where it would have no effect, or could evict other key
   expect(limitsOf(clients)).toBeUndefined()
 })
 
+test('a bucket gives up its limit to become multi-master, and gets one as its keys move back', async () => {
+  const clients = await alone()
+  const { run, redis } = clients
+  await run('bucket put page: --kind strong --max-bytes 1mb')
+  await redis.all(...sets('page:', 0, 300), ...sets('job:', 0, 300))
+  await run('bucket put page: --kind multi-master --max-bytes 0 --wait')
+  expect([await redis.last('DBSIZE'), limitsOf(clients)]).toEqual([':600', undefined])
+  await run('bucket put page: --kind strong --max-bytes 10000 --wait')
+  await untilCount(clients, 'page:', 100)
+  await run('bucket put --default --kind multi-master --wait')
+  expect([await redis.last('DBSIZE'), (await bucketsOf(clients))[1]]).toEqual([':400', limited('page:', 10_000)])
+})
+
 test('a cluster takes no limit before its gate, and creates no bucket for it', async () => {
   const { protocol } = gates.bucketLimits
   Reflect.set(gates.bucketLimits, 'protocol', protocol + 1)

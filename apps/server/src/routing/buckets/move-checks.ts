@@ -48,7 +48,8 @@ export function moveNotes(source: StoreRule, target: StoreRule): string[] {
   return [
     source === undefined &&
       'The keys will refuse transactions, WATCH, scripts with several keys, collections and consistency=strong, and will not be evicted.',
-    target === undefined && 'The keys will refuse contexts and consistency=all, and their writes will need a majority. If maxmemory is set, it can evict them.',
+    target === undefined &&
+      'The keys will refuse contexts and consistency=all, and their writes will need a majority. If maxmemory is set, it can evict them.',
     keepsSiblings(source) && !keepsSiblings(target) && 'Concurrent writes will no longer be kept as siblings.',
     keepsSiblings(target) && !keepsSiblings(source) && 'A write without a context will add a sibling.',
     'Each key gets a new version. Backups pause until the move has ended, and a continuous one then takes a new base.',

@@ -128,6 +128,23 @@ test('requests for a closed window wait in their order, and others do not', asyn
   expect(await pending).toEqual([['+OK', ':5', 'older', ':2'], '*1 +OK', 'old', 200, 10])
 })
 
+test.each([
+  ['strong', { kind: 'multi-master' }],
+  ['multi-master', { kind: 'strong' }],
+  ['multi-master', { rule: 'siblings' }],
+] as const)('an index check counts a key once while both stores have it: from %s to %j', async (from, settings) => {
+  const clients = await filled(from)
+  const { redis, http, run } = clients
+  await redis.all(...keys.map((key) => `SET ${key} {"n":1}`))
+  await run('index put by-n n')
+  const stop = stopBefore(clients, 'switch')
+  await http.create('user:', settings)
+  await stop.reached
+  expect(await run('index check by-n')).toBe('Records: 400. Entries: 400.\nThe index matches the records.\n')
+  stop.resume()
+  await ended(clients)
+})
+
 test('a SCAN that has begun before a move misses no key', async () => {
   const clients = await filled('multi-master')
   const { redis, http } = clients

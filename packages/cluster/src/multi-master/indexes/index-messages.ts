@@ -53,6 +53,8 @@ export interface CheckRequest extends AboutIndex, CheckPosition {
   readonly about: 'index-check'
   /** The members that take part. Of these, only a partition's first replica counts its records and entries. */
   readonly members: readonly MemberNumber[]
+  /** The keys that a move gives to another store. They are compared, but not counted. */
+  readonly foreign?: readonly { readonly gte: string; readonly lt?: string | undefined }[] | undefined
 }
 
 export interface CheckResponse {

@@ -36,6 +36,12 @@ function isCounted(
   return request.members.find((member) => bitOf(route, member) & route.readSets[0]!) === self
 }
 
+function isForeign({ foreign }: CheckRequest, stored: Uint8Array): boolean {
+  if (foreign === undefined) return false
+  const key = textOf(clientKeyOf(stored))
+  return foreign.some(({ gte, lt }) => key >= gte && (lt === undefined || key < lt))
+}
+
 function findMissing(deps: MultiMasterDeps, index: LocalIndex, request: CheckRequest): CheckResponse {
   const { store, routes } = deps
   const { shape } = index
@@ -50,7 +56,10 @@ function findMissing(deps: MultiMasterDeps, index: LocalIndex, request: CheckReq
     const isCountedHere = isCounted(deps, index, request, partition)
     const visitor = (key: Uint8Array, record: Uint8Array): boolean => {
       const entries = coversKey(index, key) ? entriesOf(shape, key, record) : undefined
-      const [latest] = entries !== undefined && isCountedHere ? visibleSiblings(record, request.wallMs) : []
+      const [latest] =
+        entries !== undefined && isCountedHere && !isForeign(request, key)
+          ? visibleSiblings(record, request.wallMs)
+          : []
       if (latest !== undefined) records++
       const reason =
         latest && shape.reasonForNoEntry?.(clientKeyOf(key).length, bufferOf(latest.value, 1), latest.value[0]!)
@@ -92,7 +101,7 @@ function findExtra(deps: MultiMasterDeps, index: LocalIndex, request: CheckReque
     const values = valuesOf(indexKey)
     const key = storedKey(index.bucket, recordKeyOf(indexKey))
     const partition = partitionOf(key, routes.topology.partitions)
-    if (expiresAt > request.wallMs && isCounted(deps, index, request, partition)) entries++
+    if (expiresAt > request.wallMs && isCounted(deps, index, request, partition) && !isForeign(request, key)) entries++
     // The marker of a long key may have only a hash of that key.
     if (values === skipMarker.longKeys) continue
     const record = readRecords(deps, partition, () => store.borrow(partition, key))

@@ -12,7 +12,7 @@ import type {
 } from '../../interface/store-indexes.js'
 import { realRuntime } from '../../tools/runtime.js'
 import type { DatabaseEnv, IndexReader } from '../database-env.js'
-import { bytesOf, skipMarker } from './index-key-format.js'
+import { bytesOf, recordKeyOf, skipMarker } from './index-key-format.js'
 import {
   checkIndexDefinition,
   checkIndexName,
@@ -241,7 +241,10 @@ export class Indexes implements StoreIndexes {
       ...range,
       after: position.length > 1 ? position.subarray(1) : undefined,
     })
-    const listed = entries.filter(({ key }) => isEntryPhase || shape.covers(key, 0, key.length))
+    const reader = this.#readerOf(index)
+    const listed = entries
+      .filter(({ key }) => isEntryPhase || shape.covers(key, 0, key.length))
+      .filter(({ key }) => reader.isMultiMaster?.(isEntryPhase ? recordKeyOf(key) : key) !== true)
     const keys = listed.map(({ key }) => key)
     const found = await this.#source.work({ action: isEntryPhase ? 'find-extra' : 'find-missing', index, keys })
     this.#checkNotRebuilt(index)

@@ -130,7 +130,13 @@ export class BucketIndex {
         return first > 0 ? { records: 0, entries: 0, missing: [], extra: [], unindexed: {} } : undefined
       asked = member
       const from = member === first ? { partition: head!.readUInt16BE(4), after } : { partition: 0 }
-      const request: CheckRequest = { about: 'index-check', ...this.#aboutIndex, ...from, members }
+      const request: CheckRequest = {
+        about: 'index-check',
+        ...this.#aboutIndex,
+        ...from,
+        members,
+        foreign: this.#foreign,
+      }
       const response = await askReplica<CheckResponse>(this.#deps.localMember, member, request, timeoutMs)
       if (response === undefined) return undefined
       const { records, entries, missing, extra, unindexed = {}, next } = response
@@ -144,6 +150,18 @@ export class BucketIndex {
       }
     }
     return this.#retry(attempt, () => asked)
+  }
+
+  get #foreign(): CheckRequest['foreign'] {
+    const move = this.#deps.localMember.buckets?.move
+    const { name } = this.#bucket
+    const ranges =
+      move?.source?.multiMaster === name
+        ? move.movedRanges
+        : move?.target?.multiMaster === name
+          ? move.leftRanges
+          : undefined
+    return ranges?.map(({ gte, lt }) => ({ gte: textOf(gte), lt: lt && textOf(lt) }))
   }
 
   get #timeoutMs(): number {

@@ -149,6 +149,10 @@ export class MergedIndex implements IndexReader {
     return { entries, last }
   }
 
+  isMultiMaster(key: Uint8Array): boolean {
+    return !isIn(this.#table, undefined, key)
+  }
+
   async *sample(range: PageRange): AsyncGenerator<Pick<Page, 'entries'>, undefined> {
     const table = this.#table
     for (const store of storesOf(this.#spans))
