@@ -128,6 +128,8 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
       ])
     }
     await client.all(...pushes(1), 'HSET {a}hash f 1', ...pushes(2))
+    // The parser still has the script that ended the last pipeline.
+    await client.all('GET {a}other', ...pushes(3))
     expect(groups).toEqual([])
   })
 
@@ -266,6 +268,27 @@ describe('in a cluster', () => {
     vi.spyOn(leader.server.partitions!, 'beginHere').mockReturnValueOnce(undefined)
     expect(await client.all(...pushes(1, 2, 3))).toEqual([':7', ':8', ':9'])
     expect(groups).toEqual([2, 2, 2, 2])
+  })
+
+  test('a group waits for a script of another partition that may use undeclared keys', async () => {
+    const { leader, client, groups } = await start(3)
+    const partitionOf = (key: string): number => leader.server.partitions!.of(Buffer.from(key), 0, key.length)
+    const add = vi.spyOn(InFlightScripts.prototype, 'add')
+    for (const partition of [0, 1, 2, 3].filter((each) => each !== partitionOf('a'))) {
+      const key = upTo(99).find((each) => partitionOf(`${each}`) === partition)
+      await client.all(`EVAL ${sources.call} 1 ${key} INCR ${key}`, ...pushes(1, 2))
+      expect([add.mock.calls.splice(0).map(([, slot]) => slot), groups.splice(0)]).toEqual([[0, 0, 1], [2]])
+    }
+  })
+
+  test('after a group that its partition does not take, the rest of the pipeline runs singly', async () => {
+    const { client, groups, list } = await start(3)
+    const { commitGroup } = InFlightScripts.prototype
+    vi.spyOn(InFlightScripts.prototype, 'commitGroup').mockImplementationOnce(function (this: InFlightScripts, ...all) {
+      all[0].postpone()
+      return commitGroup.apply(this, all)
+    })
+    expect([await client.all(...pushes(1, 2, 3)), groups, await list()]).toEqual([counts(3), [], '*3 1 2 3'])
   })
 
   test('a group at a leader that is cut off runs once at the next leader, ahead of later commands', async () => {
