@@ -121,7 +121,8 @@ export class StuckTime {
     if (states === undefined || states.some(({ isResuming }) => isResuming)) return
     const previousId = this.#markId
     // A member that is down may be stuck at a later time.
-    if (previousId === undefined && states.length < presentMembers(node.topology!).size) return
+    const isReady = states.length === presentMembers(node.topology!).size && node.topology!.keyMove === undefined
+    if (previousId === undefined && !isReady) return
     const able = states.filter(({ stuckMs }) => previousId !== undefined || this.#wantsToClose(stuckMs))
     if (Math.min(...able.map(({ member }) => member)) !== node.member) return
     this.#isResuming = true
