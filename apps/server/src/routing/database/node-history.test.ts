@@ -17,7 +17,7 @@ function historyOf(isMember = true) {
     })),
     buckets: ['a', 'abc'].map((name, i) => ({ name, number: i + 1, n: 3, r: 2, w: 2, resolution: { rule: 'lww' } })),
   })
-  const member = { buckets } as unknown as LocalMember
+  const member = { buckets, node: {} } as unknown as LocalMember
   const asked: unknown[] = []
   const env = {
     history: {
