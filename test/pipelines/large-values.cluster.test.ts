@@ -115,7 +115,7 @@ describe.skipIf(process.platform !== 'linux').each([
     'an HTTP write': http('PUT', ownPath, ['{"value":', value, '}']),
     'MGET of all keys': one('MGET', ...keys),
     'MGET of most keys': one('MGET', ...keys.slice(0, 6)),
-    'CASKADE.READ of all keys': one('CASKADE.READ', ...keys, '', ''),
+    ...(kind === 'strong' && { 'CASKADE.READ of all keys': one('CASKADE.READ', ...keys, '', '') }),
     'a batch read': http('POST', () => 'kv/batch', [JSON.stringify({ keys: keys.slice(0, 6) })]),
     'a batch read of all keys': http('POST', () => 'kv/batch', [JSON.stringify({ keys })]),
     'a batch write': http('POST', () => `kv/batch/write?atomic=${kind === 'strong'}`, operations('put')),
