@@ -22,10 +22,10 @@ const leaseMs = 2000
 const triesMax = 10
 const resumeWait = { timeoutMs: 15_000, everyMs: 20 } as const
 
-/** Asks a member for its `TimeState`. With `fromMs`, it first continues from that time. */
+/** Asks a member for its `TimeState`. With `leadMs`, it first takes that offset, so that all have the same. */
 interface TimeRequest {
   readonly about: typeof about
-  readonly fromMs?: number
+  readonly leadMs?: number
 }
 
 interface TimeState {
@@ -77,12 +77,11 @@ export class StuckTime {
 
   async #resumeAlone(): Promise<void> {
     const { node } = this.#member
-    const { stuckMs } = node
-    const leadMs = this.#leadOf(stuckMs)
+    const leadMs = this.#leadOf(node.stuckMs)
     for await (const { entries } of this.#pages()) await this.#postpone(entries, leadMs)
     node.strong!.syncJournals()
     await Promise.all([node.records.sync(), node.syncState()])
-    this.#answer({ about, fromMs: stuckMs })
+    this.#answer({ about, leadMs })
   }
 
   get #markId(): string | undefined {
@@ -98,12 +97,13 @@ export class StuckTime {
     return stuckMs > 0 && !this.#isWaiting && this.#leadOf(stuckMs) > waitedMsMax && this.#gate.closure === undefined
   }
 
-  #answer({ fromMs }: TimeRequest): TimeState | undefined {
+  #answer({ leadMs }: TimeRequest): TimeState | undefined {
     const { node } = this.#member
     const { time, now } = node.clusterClock
     // The node has only just started, or has not yet learned that the upgrade is finished.
     if (time.isHeld && node.stuckMs === 0) return undefined
-    if (fromMs !== undefined) time.raise(fromMs, now() - time.offsetMs)
+    const clockMs = now() - time.offsetMs
+    if (leadMs !== undefined) time.raise(clockMs + leadMs, clockMs)
     return { member: node.member!, stuckMs: node.stuckMs, isResuming: this.#isResuming }
   }
 
@@ -168,7 +168,7 @@ export class StuckTime {
     await gate.fence()
     await env.sync()
     await this.#confirm(id)
-    const haveResumed = async (): Promise<boolean> => (await this.#ask({ about, fromMs: stuckMs })) !== undefined
+    const haveResumed = async (): Promise<boolean> => (await this.#ask({ about, leadMs })) !== undefined
     if (!(await until(runtime, resumeWait, haveResumed))) throw unavailable('a node does not answer')
     await endLoading({ router, gate }, id, {})
   }
