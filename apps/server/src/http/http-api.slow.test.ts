@@ -1,5 +1,6 @@
 import { connect } from 'node:net'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { NodeHealth } from '../admin/node-health.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Router } from '../routing/router.js'
 import { clientOf, redis, succeeded } from '../testing/api-client.js'
@@ -640,6 +641,7 @@ describe('operations', () => {
     })
     const { body } = await ask('GET', '/openapi.json')
     expect(Object.keys(body.paths).sort()).toEqual([
+      '/api/v1/bucket-plans',
       '/api/v1/buckets',
       '/api/v1/buckets/',
       '/api/v1/buckets/{prefix}',
@@ -744,6 +746,27 @@ describe('with a password', () => {
     expect((await ask('GET', '/api/v1/kv/a', undefined, { authorization: 'Bearer wrong' })).status).toBe(401)
     expect(await redis(node.resp.port, 'GET', 'a')).toMatch(/^-NOAUTH/)
   })
+
+  test.for(['forwarded', 'via', 'x-forwarded-for', 'x-real-ip'])(
+    'a request with the header %s comes from a proxy on the same machine, and counts as remote',
+    async (name) => {
+      const { ask } = await api({ password: 'secret' })
+      const reason = 'the store rejects writes: the record "user:1" in /srv/data is corrupt'
+      const unready = vi.spyOn(NodeHealth.prototype, 'notReadyReasons').mockReturnValue([reason])
+      onTestFinished(() => unready.mockRestore())
+      const proxied = (path: string, headers = {}) => ask('GET', path, undefined, { [name]: '192.0.2.1', ...headers })
+
+      expect((await ask('GET', '/readyz')).body.reasons).toEqual([reason])
+      expect((await proxied('/readyz')).body.reasons).toEqual(['the store rejects writes'])
+      expect((await proxied('/readyz', { authorization: 'Bearer wrong' })).status).toBe(401)
+      expect((await proxied('/metrics')).status).toBe(401)
+      expect((await proxied('/livez')).status).toBe(200)
+
+      const bearer = { authorization: 'Bearer secret' }
+      expect((await proxied('/readyz', bearer)).body.reasons).toEqual([reason])
+      expect((await proxied('/metrics', bearer)).status).toBe(200)
+    },
+  )
 
   test('without one, requests for other host names than loopback ones are refused', async () => {
     const { url } = await testNode()

@@ -9,7 +9,6 @@ import type { Members } from '../admin/members/members.js'
 import type { Scrub } from '../admin/scrub/scrub.js'
 import type { Backups } from '../backup/backups.js'
 import type { HttpLimits } from '../config/http-limits.js'
-import { isLoopback } from '../config/loopback.js'
 import type { ConnectionBudget } from '../connections/connection-budget.js'
 import { decodePathKey, encodePathKey } from '../keyspace/percent-bytes.js'
 import { RequestError } from '../keyspace/request-error.js'
@@ -27,7 +26,7 @@ import { type PageOptions, pageRoutes } from './admin/page-routes.js'
 import { scrubRoutes } from './admin/scrub-routes.js'
 import { upgradeRoutes } from './admin/upgrade-routes.js'
 import { userRoutes } from './admin/user-routes.js'
-import { challengesFor, isPublic } from './auth/authorization.js'
+import { challengesFor, isLocalRequest, isPublic } from './auth/authorization.js'
 import type { Caller } from './auth/caller.js'
 import { Logins } from './auth/logins.js'
 import { routePermissionOf } from './auth/route-permissions.js'
@@ -152,7 +151,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   async function callerOf(request: FastifyRequest): Promise<Caller | null> {
     const { raw, headers, routeOptions } = request
     checks.checkAccess(raw, request.originalUrl, routeOf(request))
-    if (isPublic(routeOptions.config, isLoopback(raw.socket.remoteAddress ?? ''), headers.authorization)) return null
+    if (isPublic(routeOptions.config, isLocalRequest(raw), headers.authorization)) return null
     return logins.authenticateSync(raw) ?? logins.logIn(raw)
   }
 

@@ -1,11 +1,11 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { Checkup } from '../../admin/checkup.js'
 import type { NodeProbes } from '../../admin/node-probes.js'
-import { isLoopback } from '../../config/loopback.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { readsAllKeys } from '../../redis/acl-checks.js'
 import { withoutPrefixes } from '../../redis/partition-notes/partition-notes.js'
 import { Type } from '../../schema-type.js'
+import { isLocalRequest } from '../auth/authorization.js'
 import { jsonType } from '../kv-context.js'
 import { jsonResult } from '../open-api/route-schema.js'
 import { CheckupResponse, Health, NodeStatus } from './node-schema.js'
@@ -72,12 +72,11 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
           },
         },
       },
-      async ({ headers, socket, query }, reply) => {
+      async ({ headers, raw, query }, reply) => {
         const reasons = probes.notReadyReasons(query.scope ?? 'cluster')
         // Any `Authorization` header can be trusted here, because a remote request with a wrong password has already
         // been rejected.
-        const isTrusted =
-          !probes.needsLogin() || headers.authorization !== undefined || isLoopback(socket.remoteAddress ?? '')
+        const isTrusted = !probes.needsLogin() || headers.authorization !== undefined || isLocalRequest(raw)
         return reply
           .code(reasons.length === 0 ? 200 : 503)
           .type(jsonType)
@@ -94,7 +93,7 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
           operationId: 'getMetrics',
           tag: 'Node',
           summary: 'Get the metrics of the node',
-          description: 'Requests from a loopback address need no credentials.',
+          description: 'Requests from a loopback address need no credentials, unless a proxy has forwarded them.',
           responses: {
             200: {
               description: 'The metrics, in the Prometheus text format.',

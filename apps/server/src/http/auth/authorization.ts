@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { hash, timingSafeEqual } from 'node:crypto'
+import { isLoopback } from '../../config/loopback.js'
 import type { RequestHead } from '../input/request-head.js'
 
 const digest = (text: string) => hash('sha256', text, 'buffer')
@@ -71,6 +72,12 @@ export function isFromOtherSite({ headers }: RequestHead): boolean {
   if (site !== undefined) return site !== 'same-origin' && site !== 'none'
   return origin !== undefined && origin.replace(/^https?:\/\//, '') !== host
 }
+
+const proxyHeaders = ['forwarded', 'via', 'x-forwarded-for', 'x-real-ip']
+
+/** Whether a request comes from this machine. One that a proxy on this machine has passed on does not. */
+export const isLocalRequest = ({ socket, headers }: Pick<RequestHead, 'socket' | 'headers'>): boolean =>
+  isLoopback(socket.remoteAddress ?? '') && proxyHeaders.every((name) => headers[name] === undefined)
 
 /**
  * Whether a request may skip authentication. A remote health probe that does send credentials is authenticated, and

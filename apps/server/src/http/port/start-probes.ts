@@ -3,7 +3,6 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createHttpsServer } from 'node:https'
 import { type Cancel, every } from '@caskade/engine/internal'
 import { httpLimits } from '../../config/http-limits.js'
-import { isLoopback } from '../../config/loopback.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import { portsToOpen } from '../../config/tls-config.js'
 import type { ConnectionBudget } from '../../connections/connection-budget.js'
@@ -12,6 +11,7 @@ import { isNode } from '../../node-flags.js'
 import { pendingHandshakes } from '../../tls/handshake-guard.js'
 import type { NodeCertificate } from '../../tls/node-certificate.js'
 import { readiness } from '../admin/readiness-response.js'
+import { isLocalRequest } from '../auth/authorization.js'
 import { eventsType, isEventSource, retryStream } from '../event-source.js'
 import { hasBody } from '../input/request-headers.js'
 import { closeGraceMs, closeServer, type ListeningSocket } from './graceful-close.js'
@@ -74,7 +74,7 @@ export class StartProbes {
   #respond(request: IncomingMessage, response: ServerResponse): void {
     const { url = '', socket } = request
     const { password } = this.#config
-    const isTrusted = password === undefined || isLoopback(socket.remoteAddress ?? '')
+    const isTrusted = password === undefined || isLocalRequest(request)
     const reason = `the node is starting, and ${this.#reason}`
     const notReady = readiness([reason], isTrusted)
     const path = url.replace(/\?.*/s, '')
