@@ -90,6 +90,7 @@ export function createProgram(
     addFlags(command, definition)
     command
       .option('--config <path>', 'config file, YAML or JSON (variable CASKADE_CONFIG)')
+      .showHelpAfterError(`("caskade ${definition.name} --help" shows its arguments and flags)`)
       .addHelpText(
         'after',
         `\nExamples:\n${definition.examples.map((example) => `  ${example}\n`).join('')}${variablesHelp(definition)}`,
