@@ -1,4 +1,4 @@
-/* Constants of Redis's RDB format. See docs/reference/rdb-format.md. */
+/* Constants of Redis's RDB format. See docs/internals/rdb-format.md. */
 
 export const valueType = {
   string: 0,

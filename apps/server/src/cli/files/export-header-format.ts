@@ -1,4 +1,4 @@
-// The first line of an export, with the buckets and indexes. See docs/reference/import-and-export.md#export-header-format.
+// The first line of an export, with the buckets and indexes. See docs/internals/import.md#export-header-format.
 import { type BucketResponse, siblingsDefault } from '../../routing/buckets/bucket-schema.js'
 import { RecordError } from './line-writes.js'
 

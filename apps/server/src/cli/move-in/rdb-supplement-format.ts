@@ -11,7 +11,7 @@ import { linesOf } from '../records/record-pages.js'
 
 /*
  * What an RDB export has beyond the data of Redis, in auxiliary fields at its start, which Redis ignores. See
- * docs/reference/rdb-format.md#rdb-supplement-format.
+ * docs/internals/rdb-format.md#rdb-supplement-format.
  */
 
 export type SupplementField = 'caskade-header' | 'caskade-records'

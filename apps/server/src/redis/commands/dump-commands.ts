@@ -32,7 +32,7 @@ import { integerAt, syntaxError } from './collections/arguments.js'
 import type { CollectionCall } from './collections/collection-call.js'
 import { anyResult, type CollectionSpec } from './collections/specs.js'
 
-/* DUMP and RESTORE, whose payloads use Redis's RDB value encoding. See docs/reference/rdb-format.md. */
+/* DUMP and RESTORE, whose payloads use Redis's RDB value encoding. See docs/internals/rdb-format.md. */
 
 function* streamChunks(stream: Stream, offsetMs: number): Generator<Buffer, undefined> {
   const { size, lastId, deletedId, added } = stream

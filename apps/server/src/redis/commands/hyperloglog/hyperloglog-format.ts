@@ -1,6 +1,6 @@
 import { ReplyError } from '../../record-type.js'
 
-/* Redis's string encoding of a HyperLogLog. See docs/reference/rdb-format.md#hyperloglog-format. */
+/* Redis's string encoding of a HyperLogLog. See docs/internals/rdb-format.md#hyperloglog-format. */
 
 export const indexBits = 14
 export const registerCount: number = 1 << indexBits
