@@ -1,11 +1,9 @@
-import { execFile } from 'node:child_process'
 import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { lowestProtocol } from '@caskade/cluster/internal'
 import { FormatGate, NodeStores } from '@caskade/cluster/testing'
 import { type Node, type NodeConfig, startNode } from '@caskade/server'
-import { caskadePath } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { scratch } from '../backup/runner.js'
 import { changesUpTo } from '../support/change-stream.js'
@@ -53,13 +51,6 @@ const untilWhole = (node: Node) =>
   vi.waitFor(async () => {
     expect((await ask(portsOf(node), 'GET', 'cluster'))[1]).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
   }, pollOptions)
-
-const doctor = ({ http }: Node): Promise<string> =>
-  new Promise((resolve) =>
-    execFile(process.execPath, [caskadePath, 'doctor', '--url', `http://127.0.0.1:${http.port}`], (_, out) =>
-      resolve(out),
-    ),
-  )
 
 const latest = releases.at(-1)!.commit
 const whyNot = whyNotBuildable(latest)
@@ -139,7 +130,7 @@ test('a history from before the changes of buckets were published resets their r
   expect(await typesOf(false)).not.toContain('reset')
 })
 
-test('a fence in the future heals, and doctor names it', async () => {
+test('a fence in the future heals', async () => {
   const { startAll, stop } = await unpacked(/-future-fence$/)
   const errorMs = writtenAtMs + 300_000 - Date.now()
   const [first, second, third] = (await startAll({ clock: () => Date.now() + errorMs, repairIntervalSeconds: 1 })) as [
@@ -157,9 +148,6 @@ test('a fence in the future heals, and doctor names it', async () => {
       ),
     )
   await expect.poll(() => values('one'), pollOptions).toEqual(new Set(['tea']))
-  await expect
-    .poll(async () => doctor(first), pollOptions)
-    .toMatch(/The minimum timestamp for multi-master writes \(the write fence\) is 5\d min in the future/)
   await stop(third)
   for (const key of fencedKeys) expect((await ask(portsOf(second), 'PUT', `kv/${key}`, { value: 'milk' }))[0]).toBe(200)
   expect(await values('quorum')).toEqual(new Set(['milk']))

@@ -83,7 +83,7 @@ export class ServerDestination implements Destination {
       )
     this.own = status
     const { loading, reason } = status
-    if (loading?.plan !== undefined) return this.#planOf(loading)
+    if (loading?.kind === 'restore' && loading.plan !== undefined) return this.#planOf(loading)
     if (reason !== undefined)
       throw badDestination(
         loading?.kind === 'restore'

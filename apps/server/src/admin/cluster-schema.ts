@@ -92,12 +92,9 @@ const selfReportFields = {
   isClockCorrected: Type.Optional(
     Type.Boolean({ description: 'Whether the node uses the time of the other nodes instead of its own clock.' }),
   ),
-  fenceAheadMs: Type.Optional(
-    Type.Number({ description: 'How far the write fence of the multi-master buckets lies in the future, or 0.' }),
-  ),
   storedTimeAheadMs: Type.Optional(
     Type.Number({
-      description: "How far the time of the node's store or of a strong partition lies in the future, or 0.",
+      description: "How far the clock is behind the time at which the node's data stands still, or 0.",
     }),
   ),
   tasks: Type.Optional(Type.Array(Task, { description: 'The background tasks of the node.' })),

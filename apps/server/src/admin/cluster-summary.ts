@@ -3,13 +3,7 @@ import { countText } from '../number-text.js'
 import { fewerCopiesMessages, missingQuorumMessages, quorumChangeMessages } from './bucket-status.js'
 import { moveText } from './bucket-text.js'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
-import {
-  clockMessages,
-  futureFenceMessages,
-  futureTimeMessages,
-  unfitMessages,
-  warmupMessages,
-} from './health-summary.js'
+import { clockMessages, stuckTimeMessages, unfitMessages, warmupMessages } from './health-summary.js'
 import { nodeNames } from './node-names.js'
 import { recopyMessages } from './recopy-summary.js'
 import { linkMessages, noRedundancyMessages, toleranceMessages } from './redundancy-summary.js'
@@ -84,8 +78,7 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     ...losses,
     ...pairMessages(report.pair),
     ...nodes.flatMap(clockMessages),
-    ...futureFenceMessages(nodes),
-    ...futureTimeMessages(nodes),
+    ...stuckTimeMessages(nodes),
     ...nodes.flatMap(warmupMessages),
   ]
 }

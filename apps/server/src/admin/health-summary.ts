@@ -29,21 +29,12 @@ export function clockMessages({ node, state, clockOffsetMs = 0, isClockCorrected
   return [`The clock of node ${node} is ${how}: ${effect}.`]
 }
 
-export function futureFenceMessages(nodes: readonly Member[]): string[] {
-  const aheadMs = Math.max(0, ...nodes.map(({ fenceAheadMs = 0 }) => fenceAheadMs))
-  if (aheadMs === 0) return []
-  return [
-    `The minimum timestamp for multi-master writes (the write fence) is ${durationText(aheadMs)} in the ` +
-      'future, because a clock was ahead: writes still work, but get timestamps in the future.',
-  ]
-}
-
-export function futureTimeMessages(nodes: readonly Member[]): string[] {
+export function stuckTimeMessages(nodes: readonly Member[]): string[] {
   const ahead = nodes.filter(({ storedTimeAheadMs = 0 }) => storedTimeAheadMs > 0)
   if (ahead.length === 0) return []
   const duration = durationText(Math.max(...ahead.map(({ storedTimeAheadMs }) => storedTimeAheadMs!)))
   return [
-    `The latest timestamp in the data of ${nodeNames(ahead.map(({ node }) => node))} is up to ${duration} in ` +
-      'the future, because a clock was ahead: records may expire that much too late.',
+    `The time of ${nodeNames(ahead.map(({ node }) => node))} stands still for up to ${duration}, because a clock was ` +
+      'ahead before the upgrade: records do not expire meanwhile.',
   ]
 }

@@ -54,7 +54,7 @@ export class NodeHealth {
     const { phase, loopDelay, refusal } = this
     // A draining member reports that it refuses writes, so that it gets no leadership. That is not a fault of its disk.
     const { writesRefused } = phase === 'draining' ? storeStats(this.#store, this.#localMember) : this
-    const closure = this.gate?.closure?.reason
+    const closure = this.gate?.closure?.staysReady ? undefined : this.gate?.closure?.reason
     return notReadyReasons(
       {
         phase,

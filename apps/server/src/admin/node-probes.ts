@@ -68,7 +68,7 @@ function metricSources(node: ReportedNode): MetricSources {
     requestPaths: () => localMember?.node.requestPaths ?? { packed: 0, general: 0 },
     cluster: () => cluster.overview,
     clockOffsetMs: () => localMember?.node.clockOffsetMs ?? 0,
-    timeAheadMs: () => Math.max(0, ...Object.values(localMember?.node.futureTimes ?? {})),
+    timeAheadMs: () => localMember?.node.stuckAheadMs ?? 0,
     certificateExpiresAt: () => certificate?.expiresAt ?? 0,
     brokenLinks: () => localMember?.node.brokenLinks.length ?? 0,
     backlogBytes: () => localMember?.node.strong?.backlogBytes ?? 0,

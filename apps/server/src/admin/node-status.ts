@@ -58,7 +58,7 @@ export function nodeSelfReport(node: ReportedNode, addresses: ClientAddresses): 
     ...(disk && { disk }),
     clockOffsetMs: localMember?.node.clockOffsetMs ?? 0,
     isClockCorrected: clusterClock.correctionMs !== 0,
-    ...(localMember?.node.futureTimes ?? { fenceAheadMs: 0, storedTimeAheadMs: 0 }),
+    storedTimeAheadMs: localMember?.node.stuckAheadMs ?? 0,
     tasks: taskStatuses(router),
     refusesWrites: health.writesRefused !== undefined,
     stalledPartitions: localMember?.node.strong?.stalledPartitions ?? [],

@@ -7,6 +7,8 @@ export interface Closure {
   /** The cause, then a colon and the ways out. `/readyz` shows only the cause to callers without a login. */
   readonly reason: string
   readonly allowsReads: boolean
+  /** Whether `/readyz` passes meanwhile, so that load balancers go on sending reads. */
+  readonly staysReady?: boolean
 }
 
 const loadingReasons = {
@@ -18,8 +20,8 @@ const loadingReasons = {
     'the clients can move. If it has stopped, run it again to resume, or keep what it has copied with ' +
     '"caskade import --finish"',
   time:
-    'the database is rewriting its expiries, because its time stood still after a clock was ahead: it opens again ' +
-    'by itself. See "caskade manual runbooks/wrong-clock.md"',
+    'the database refuses writes while it rewrites its expiries, because its time stood still after a clock was ahead: ' +
+    'it opens again by itself. See "caskade manual runbooks/wrong-clock.md"',
 } as const
 
 const loginReason =
@@ -35,8 +37,10 @@ export interface ClosureInputs {
 
 export function closureOf({ catalog, hasPassword, bucketsProblem }: ClosureInputs): Closure | undefined {
   const { loading, awaitsLogin, users = [] } = catalog ?? {}
-  if (loading !== undefined)
-    return { id: loading.id, reason: loadingReasons[loading.kind], allowsReads: loading.kind === 'import' }
+  if (loading !== undefined) {
+    const { id, kind } = loading
+    return { id, reason: loadingReasons[kind], allowsReads: kind !== 'restore', staysReady: kind === 'time' }
+  }
   if (bucketsProblem !== undefined) return { id: 'buckets', reason: bucketsProblem, allowsReads: false }
   // Any rule for `default` is an operator's decision about clients without a login.
   if (awaitsLogin && !hasPassword && !users.some(({ name }) => name === 'default'))

@@ -1,25 +1,22 @@
 import { randomBytes } from 'node:crypto'
-import { presentMembers } from '@caskade/cluster/internal'
-import { CaskadeError } from '@caskade/engine'
-import { storedExpiryOf, type TaskRound, until } from '@caskade/engine/internal'
+import { gates, presentMembers, protocolOf } from '@caskade/cluster/internal'
+import type { CatalogLoading } from '@caskade/engine'
+import { type TaskRound, until } from '@caskade/engine/internal'
+import { rangeUnder } from '../keyspace/keys.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { LogEvent } from '../log/event-log.js'
+import { leaseWaitMs } from '../routing/database/ranges/leased-work.js'
 import type { LocalMember } from '../routing/member/local-member.js'
-import type { EntryPage } from '../routing/multi-master/bucket-listing.js'
+import { selectedRanges } from '../routing/request/key-selection.js'
 import type { Router } from '../routing/router.js'
 import type { ClosureGate } from './closure-gate.js'
-import { endLoading } from './loading-steps.js'
-import { rawPage } from './raw-listing.js'
-import { loadRecords, putOf } from './raw-load.js'
+import { syncLoaded } from './loading-steps.js'
 
 const about = 'stuck-time'
-/** A cluster that has to wait no longer than this for its clocks stays open. */
+/** Several nodes that have to wait no longer than this for their clocks do that. */
 const waitedMsMax = 60_000
-/** Nor does it close unless the wait is this many times as long as reading all records. */
-const waitPerReading = 30
-/** For this long after a node has confirmed that the mark is its own, it may begin a write. */
-const leaseMs = 2000
-const triesMax = 10
+/** The progress is saved after each member has done about this many subtasks, which take a second each. */
+const subtasksPerSave = 10
 const resumeWait = { timeoutMs: 15_000, everyMs: 20 } as const
 
 /** Asks a member for its `TimeState`. With `leadMs`, it first takes that offset, so that all have the same. */
@@ -31,12 +28,22 @@ interface TimeRequest {
 interface TimeState {
   readonly member: number
   readonly stuckMs: number
+  readonly wantsToBegin: boolean
   readonly isResuming: boolean
+}
+
+/** The `plan` of the mark: by how much the expiries are postponed, and up to where that is durable. */
+interface Progress {
+  readonly leadMs: number
+  /** The name of a multi-master bucket, or empty for the strong keys. They are rewritten in the order of these names. */
+  readonly bucket: string
+  /** The cursor of the range job in base64. Absent once the job has ended. */
+  readonly after?: string | undefined
 }
 
 /**
  * Lets a cluster continue from the time at which an earlier release has left it standing still, as `settleTime` does
- * for a standalone store. No client may write while the expiries are rewritten, so several nodes close meanwhile. See
+ * for a standalone store. Clients can only read while the expiries are rewritten. See
  * docs/internals/engine/clock-format.md#held-time.
  */
 export class StuckTime {
@@ -45,8 +52,8 @@ export class StuckTime {
   readonly #gate: ClosureGate
   readonly #log: LogEvent
   #isResuming = false
-  /** Set once closing has turned out to cost too much. The wait only gets shorter. */
-  #isWaiting = false
+  /** Each attempt closes the cluster and postpones keys further, so a process begins none after a failure. */
+  #hasFailed = false
 
   constructor(router: Router, member: LocalMember, gate: ClosureGate, log: LogEvent) {
     this.#router = router
@@ -58,43 +65,32 @@ export class StuckTime {
 
   /** Call it before clients can connect. A cluster of one node has resumed when it resolves. */
   async start(): Promise<void> {
-    const { node } = this.#member
+    const { tasks } = this.#router.env
+    const isWanted = (): boolean => this.#isResuming || this.#mark !== undefined || this.#wantsToBegin
+    const run = (round: TaskRound): Promise<void> => this.#run(round).finally(() => (this.#isResuming = false))
     const onError = ({ message }: Error): void => this.#log('time-not-resumed', { reason: message })
-    if (node.stuckMs > 0 && presentMembers(node.topology!).size === 1)
-      await this.#resumeAlone().catch((error: unknown) => {
-        if (!(error instanceof RequestError || error instanceof CaskadeError)) throw error
-        onError(error)
-      })
-    this.#router.env.tasks.add({
-      name: about,
-      pace: 'full',
-      isWanted: () => this.#isResuming || this.#markId !== undefined || this.#wantsToClose(node.stuckMs),
-      run: (round) => this.#run(round).finally(() => (this.#isResuming = false)),
-      everyMs: () => 1000,
-      onError,
-    })
+    if (isWanted() && this.#memberCount === 1) await tasks.runOnce(about, 'full', run).catch(onError)
+    tasks.add({ name: about, pace: 'full', isWanted, run, everyMs: () => 1000, onError })
   }
 
-  async #resumeAlone(): Promise<void> {
-    const { node } = this.#member
-    const leadMs = this.#leadOf(node.stuckMs)
-    for await (const { entries } of this.#pages()) await this.#postpone(entries, leadMs)
-    node.strong!.syncJournals()
-    await Promise.all([node.records.sync(), node.syncState()])
-    this.#answer({ about, leadMs })
-  }
-
-  get #markId(): string | undefined {
+  get #mark(): CatalogLoading | undefined {
     const loading = this.#router.env.catalog?.loading
-    return loading?.kind === 'time' ? loading.id : undefined
+    return loading?.kind === 'time' ? loading : undefined
+  }
+
+  get #memberCount(): number {
+    return presentMembers(this.#member.node.topology!).size
   }
 
   #leadOf(stuckMs: number): number {
     return Math.ceil(stuckMs - this.#member.node.clusterClock.now())
   }
 
-  #wantsToClose(stuckMs: number): boolean {
-    return stuckMs > 0 && !this.#isWaiting && this.#leadOf(stuckMs) > waitedMsMax && this.#gate.closure === undefined
+  get #wantsToBegin(): boolean {
+    const { stuckMs, topology } = this.#member.node
+    if (stuckMs === 0 || this.#hasFailed || this.#gate.closure !== undefined || topology!.keyMove) return false
+    const isUpgraded = protocolOf(topology!) >= gates.clockOffset.protocol
+    return this.#memberCount === 1 || (isUpgraded && this.#leadOf(stuckMs) > waitedMsMax)
   }
 
   #answer({ leadMs }: TimeRequest): TimeState | undefined {
@@ -104,7 +100,12 @@ export class StuckTime {
     if (time.isHeld && node.stuckMs === 0) return undefined
     const clockMs = now() - time.offsetMs
     if (leadMs !== undefined) time.raise(clockMs + leadMs, clockMs)
-    return { member: node.member!, stuckMs: node.stuckMs, isResuming: this.#isResuming }
+    return {
+      member: node.member!,
+      stuckMs: node.stuckMs,
+      wantsToBegin: this.#wantsToBegin,
+      isResuming: this.#isResuming,
+    }
   }
 
   /** Returns the states of all live members, or `undefined` if one gives none. */
@@ -116,101 +117,97 @@ export class StuckTime {
   }
 
   async #run(round: TaskRound): Promise<void> {
-    const { node } = this.#member
     const states = await this.#ask({ about })
     if (states === undefined || states.some(({ isResuming }) => isResuming)) return
-    const previousId = this.#markId
+    const previous = this.#mark
     // A member that is down may be stuck at a later time.
-    const isReady = states.length === presentMembers(node.topology!).size && node.topology!.keyMove === undefined
-    if (previousId === undefined && !isReady) return
-    const able = states.filter(({ stuckMs }) => previousId !== undefined || this.#wantsToClose(stuckMs))
-    if (Math.min(...able.map(({ member }) => member)) !== node.member) return
+    if (previous === undefined && states.length < this.#memberCount) return
+    const willing = states.filter(({ wantsToBegin }) => previous !== undefined || wantsToBegin)
+    if (Math.min(...willing.map(({ member }) => member)) !== this.#member.node.member) return
     this.#isResuming = true
-    const stuckMs = Math.max(...states.map((state) => state.stuckMs))
-    if (previousId !== undefined || (await this.#isWorthClosing(stuckMs, round)))
-      await this.#resumeClosed(stuckMs, previousId, round)
+    await this.#resume(Math.max(...states.map(({ stuckMs }) => stuckMs)), previous, round)
   }
 
-  /** Reads all records while clients go on, to see how long the cluster would be closed. */
-  async #isWorthClosing(stuckMs: number, round: TaskRound): Promise<boolean> {
-    const { runtime } = this.#router
-    const untilMs = runtime.nowMs() + this.#leadOf(stuckMs) / waitPerReading
-    for await (const _ of this.#pages()) {
-      this.#isWaiting = runtime.nowMs() > untilMs
-      if (this.#isWaiting) return false
-      await round.pause()
-    }
-    return true
-  }
-
-  /** Takes over from the run `previousId`, if there is one. A repeated run only postpones some keys further. */
-  async #resumeClosed(stuckMs: number, previousId: string | undefined, round: TaskRound): Promise<void> {
-    const [router, gate] = [this.#router, this.#gate]
-    const { env, runtime } = router
+  /** Closes the cluster, or takes over from the run that has left the mark `previous`, and opens it again. */
+  async #resume(stuckMs: number, previous: CatalogLoading | undefined, round: TaskRound): Promise<void> {
     const id = randomBytes(6).toString('hex')
-    await env.change((catalog) => {
-      const isFree = catalog.loading?.id === previousId
-      return isFree ? { ...catalog, loading: { kind: 'time', id, isChecked: false } } : catalog
-    }, true)
-    if (this.#markId !== id) return
-    const leadMs = this.#leadOf(stuckMs)
-    this.#log('time-resuming', { aheadMs: Math.max(0, leadMs) })
-    await gate.fence()
-    // The last write of the earlier run must not arrive after this one's.
-    const timeoutMs = previousId === undefined ? 0 : leaseMs + this.#member.timeouts.requestTimeoutMs
+    const start: Progress = { leadMs: this.#leadOf(stuckMs), bucket: '', after: '' }
+    const progress: Progress = previous === undefined ? start : JSON.parse(previous.plan!)
+    await this.#replaceMark(previous?.id, markOf(id, progress))
+    if (this.#mark?.id !== id) return
+    const { leadMs } = progress
+    this.#log('time-resuming', { aheadMs: leadMs })
+    await this.#gate.fence()
+    if (previous !== undefined) await this.#outlastWrites(round)
+    const isStuck = (): boolean => this.#leadOf(stuckMs) > 0
+    try {
+      await this.#postpone(id, progress, isStuck, round)
+    } catch (error) {
+      // Without an offset, the keys that are postponed only expire late.
+      this.#hasFailed = true
+      await this.#outlastWrites(round)
+      await this.#replaceMark(id, undefined)
+      if (isStuck()) throw error
+      return
+    }
+    const haveResumed = async (): Promise<boolean> => (await this.#ask({ about, leadMs })) !== undefined
+    if (!(await until(this.#router.runtime, resumeWait, haveResumed)))
+      throw new RequestError('CASKADE_UNAVAILABLE', 'a node does not answer')
+    await this.#replaceMark(id, undefined)
+  }
+
+  /** Resolves once all expiries are durably postponed, and throws if the run `id` has lost the mark. */
+  async #postpone(id: string, from: Progress, isStuck: () => boolean, round: TaskRound): Promise<void> {
+    const { env } = this.#router
+    const { node, buckets } = this.#member
+    const job = {
+      action: { name: 'postpone', leadMs: from.leadMs },
+      isWanted: () => this.#mark?.id === id && isStuck() && node.topology!.keyMove === undefined,
+      // A node that has stalled may have been replaced.
+      confirm: () => env.cluster!.catchUp(),
+    } as const
+    const byName = new Map(buckets?.multiMaster.map((bucket) => [bucket.multiMaster, bucket]))
+    for (const name of ['', ...byName.keys()].sort()) {
+      const cursor = name > from.bucket ? '' : name === from.bucket ? from.after : undefined
+      if (cursor === undefined) continue
+      const bucket = byName.get(name)
+      const ranges = bucket === undefined ? selectedRanges({ database: undefined }) : [rangeUnder(bucket.bytes)]
+      let subtasks = 0
+      for await (const { count, last } of env.cluster!.jobs.run({
+        ...job,
+        bucket,
+        ranges,
+        after: Buffer.from(cursor, 'base64'),
+      })) {
+        round.done += count
+        if (last !== undefined && ++subtasks % (subtasksPerSave * this.#memberCount) !== 0) continue
+        await syncLoaded({ router: this.#router, gate: this.#gate })
+        const after = last && Buffer.from(last).toString('base64')
+        await this.#replaceMark(id, markOf(id, { ...from, bucket: name, after }))
+      }
+    }
+    if (this.#mark?.id !== id) throw new RequestError('CASKADE_UNAVAILABLE', 'another node has taken over')
+  }
+
+  /** Does nothing unless the catalog has the mark of the run `id`, or none if that is `undefined`. */
+  async #replaceMark(id: string | undefined, loading: CatalogLoading | undefined): Promise<void> {
+    const { env } = this.#router
+    await env.change((catalog) => (catalog.loading?.id === id ? { ...catalog, loading } : catalog), true)
+    await env.spread()
+  }
+
+  /** Waits until no write of an abandoned job can arrive any more, and replace a later one. */
+  async #outlastWrites(round: TaskRound): Promise<void> {
+    const { env, runtime } = this.#router
+    const timeoutMs = this.#memberCount === 1 ? 0 : leaseWaitMs + env.cluster!.jobs.lateDeletionMs
     await until(runtime, { timeoutMs, everyMs: 100 }, () => round.signal.aborted)
     await round.pause()
-    if (leadMs > 0)
-      for await (const { entries } of this.#pages()) {
-        await this.#retried(() => this.#confirm(id).then(() => this.#postpone(entries, leadMs)))
-        await round.pause()
-      }
-    await gate.fence()
-    await env.sync()
-    await this.#confirm(id)
-    const haveResumed = async (): Promise<boolean> => (await this.#ask({ about, leadMs })) !== undefined
-    if (!(await until(runtime, resumeWait, haveResumed))) throw unavailable('a node does not answer')
-    await endLoading({ router, gate }, id, {})
-  }
-
-  /** Throws unless the run `id` still owns the mark. A node that has stalled may have been replaced. */
-  async #confirm(id: string): Promise<void> {
-    const { env, runtime } = this.#router
-    const startMs = runtime.nowMs()
-    await env.catchUp()
-    if (this.#markId !== id || runtime.nowMs() - startMs > leaseMs)
-      throw unavailable('another node may have taken over')
-  }
-
-  /** Outlasts a failover, after which the run would otherwise begin again. */
-  async #retried<T>(step: () => Promise<T>): Promise<T> {
-    for (let tries = 1; ; tries++)
-      try {
-        return await step()
-      } catch (error) {
-        if (!(error instanceof RequestError) || tries === triesMax || this.#member.isClosed) throw error
-        await this.#router.runtime.sleep(1000)
-      }
-  }
-
-  async *#pages(): AsyncGenerator<EntryPage> {
-    for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined;) {
-      const page: EntryPage = await this.#retried(() => rawPage(this.#router, after!, true))
-      yield page
-      after = page.last
-    }
-  }
-
-  async #postpone(entries: EntryPage['entries'], leadMs: number): Promise<void> {
-    const puts = entries
-      .map((entry) => entry.siblings ?? [entry])
-      .filter((values) => values.some(({ expiresAt }) => expiresAt !== 0))
-      .flat()
-      .map(({ key, value, tag, expiresAt }) =>
-        putOf(Buffer.from(key), Buffer.from(value), tag, storedExpiryOf(leadMs, expiresAt)),
-      )
-    if (puts.length > 0) await loadRecords(this.#router, puts)
   }
 }
 
-const unavailable = (message: string): RequestError => new RequestError('CASKADE_UNAVAILABLE', message)
+const markOf = (id: string, progress: Progress): CatalogLoading => ({
+  kind: 'time',
+  id,
+  isChecked: false,
+  plan: JSON.stringify(progress),
+})

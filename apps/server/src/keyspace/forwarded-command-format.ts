@@ -50,6 +50,7 @@ export const commandKind = {
   reservation: 25,
   pipeline: 26,
   moveWrite: 27,
+  postponement: 28,
 } as const
 
 /** Flag in the database byte of a forwarded script: the last argument is the name of the user who runs the script. */
@@ -328,6 +329,19 @@ export function encodeDeletions(keys: readonly Uint8Array[]): Uint8Array {
 }
 
 export const decodeDeletions = (command: Uint8Array): Uint8Array[] => readKeys(readerOf(command))
+
+/** Encodes the addition of `leadMs` to the expiries of these keys. The reply is an empty list of versions. */
+export function encodePostponement(leadMs: number, keys: readonly Uint8Array[]): Uint8Array {
+  const writer = sharedWriter()
+  writer.u8(commandKind.postponement)
+  writer.u53(leadMs)
+  return writeKeys(writer, keys)
+}
+
+export function decodePostponement(command: Uint8Array): { leadMs: number; keys: Uint8Array[] } {
+  const reader = readerOf(command)
+  return { leadMs: reader.u53(), keys: readKeys(reader) }
+}
 
 export interface ForwardedIndexWork extends Pick<IndexWork, 'action' | 'keys'> {
   readonly index?: { readonly number: number } | undefined

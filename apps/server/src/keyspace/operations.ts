@@ -1,7 +1,7 @@
 import type { CommandStore } from '@caskade/cluster'
 import type { PartitionStore, RecordView } from '@caskade/cluster/internal'
 import { CaskadeError, type Entry, type RecordLoader, type Store, versionOf } from '@caskade/engine'
-import { kindOf, prefetchAt, withPlainReads } from '@caskade/engine/internal'
+import { kindOf, prefetchAt, storedExpiryOf, withPlainReads } from '@caskade/engine/internal'
 import { type Condition, holds } from './condition.js'
 import { TooManyEffectsError } from './effects.js'
 import {
@@ -9,6 +9,7 @@ import {
   commandKind,
   decodeDeletions,
   decodeOperations,
+  decodePostponement,
   decodeReads,
   encodeEntries,
   encodeFailure,
@@ -280,7 +281,7 @@ export type Observe = <T>(store: CommandStore, run: (store: CommandStore) => T) 
 export const unobserved: Observe = (store, run) => run(store)
 
 /**
- * Runs a forwarded `reads`, `operations` or `deletions` command at the leader. Store and request errors become failure
+ * Runs a forwarded `reads`, `operations`, `deletions` or `postponement` command at the leader. Store and request errors become failure
  * replies.
  */
 export function runRecordCommand(store: PartitionStore, command: Uint8Array, observe = unobserved): Uint8Array {
@@ -298,12 +299,13 @@ export function runRecordCommand(store: PartitionStore, command: Uint8Array, obs
 
 function loadEncoded(loader: RecordLoader, command: Uint8Array): Promise<unknown> | undefined {
   if (command[0] === commandKind.reads) return loadKeys(loader, decodeReads(command).keys)
+  if (command[0] === commandKind.postponement) return loadKeys(loader, decodePostponement(command).keys)
   if (command[0] !== commandKind.deletions) return loadOperations(loader, new OperationList(decodeOperations(command)))
   const indexed = decodeDeletions(command).filter((key) => loader.isIndexed(key, 0, key.length))
   return loadKeys(loader, indexed)
 }
 
-/** Runs an encoded `reads`, `operations` or `deletions` command. Unlike `runRecordCommand`, it throws on errors. */
+/** Like `runRecordCommand`, but throws on errors. */
 export function runEncoded(store: CommandStore, command: Uint8Array, now: number): Uint8Array {
   if (command[0] === commandKind.reads) {
     const { keys, bytesMax } = decodeReads(command)
@@ -312,6 +314,18 @@ export function runEncoded(store: CommandStore, command: Uint8Array, now: number
   if (command[0] === commandKind.deletions) {
     store.atomic(() => {
       for (const key of decodeDeletions(command)) store.deleteFrom(key, 0, key.length)
+    })
+    return encodeVersions([])
+  }
+  if (command[0] === commandKind.postponement) {
+    const { leadMs, keys } = decodePostponement(command)
+    const entries = readAll(
+      store,
+      keys.map((key) => withoutValue('get', key)),
+    ).filter((entry) => entry !== undefined)
+    store.atomic(() => {
+      for (const { key, value, tag, expiresAt } of entries)
+        store.putSync(key, value, { tag, expiresAt: storedExpiryOf(leadMs, expiresAt) })
     })
     return encodeVersions([])
   }

@@ -89,12 +89,12 @@ test.each([
   expect(member({ journalMs: beginMs + aheadMs }).agree()).toBe(offsetMs)
 })
 
-test('a held time that is ahead stays held until the clock has caught up', () => {
-  const { machine, clock, offset, agree } = member()
+test.each([false, true])('a held time is stuck until the clock has caught up. Old protocol: %s', (isOld) => {
+  const { machine, clock, offset, agree } = member({ isOld })
   clock.time.isHeld = true
   clock.time.resume({ timeMs: beginMs + hourMs, steps: [], isExact: false })
   machine.nowMs = hourMs - 1001
   expect([agree(), offset.stuckMs, clock.time.isHeld]).toEqual([0, beginMs + hourMs, true])
   machine.nowMs++
-  expect([agree(), offset.stuckMs, clock.time.isHeld]).toEqual([0, 0, false])
+  expect([agree(), offset.stuckMs, clock.time.isHeld]).toEqual([0, 0, isOld])
 })

@@ -69,19 +69,20 @@ export class SharedOffset {
       const isNew = isBetter || (time.steps.length === 0 && steps.length > 0)
       if (isNew && isExact && Math.abs(timeMs - offsetMs - clockMs) <= clockOffsetMaxMs) time.adopt(steps, clockMs)
     }
-    if (!isEnabled(topology) && presentMembers(topology).size > 1) time.isHeld = true
-    else if (time.isHeld || !this.#hasSettled) this.#settle(clockMs)
+    const mustHold = !isEnabled(topology) && presentMembers(topology).size > 1
+    time.isHeld ||= mustHold
+    if (time.isHeld || !this.#hasSettled) this.#settle(clockMs, mustHold)
   }
 
   /** Continues from the journal's time, if the store has lost it. Data of an earlier release keeps standing still. */
-  #settle(clockMs: number): void {
+  #settle(clockMs: number, mustHold: boolean): void {
     const { time, lowerBoundMs } = this.#clock
     const timeMs = clockMs + time.offsetMs
     const journalMs = Math.max(this.#journalMs() + reservedAheadMs, this.#hasSettled ? 0 : lowerBoundMs)
     const reachedMs = Math.max(time.latestMs, journalMs > timeMs + journalLeadMaxMs + reservedAheadMs ? journalMs : 0)
     this.stuckMs = time.isHeld && reachedMs > timeMs + clockStepMinMs ? Math.max(this.stuckMs, reachedMs) : 0
     this.#hasSettled = true
-    if (this.stuckMs === 0) time.raise(reachedMs, clockMs)
+    if (this.stuckMs === 0 && !mustHold) time.raise(reachedMs, clockMs)
   }
 
   /** Returns the recent reports that count, as of now. The first of two nodes follows nobody. */

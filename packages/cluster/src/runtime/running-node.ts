@@ -15,7 +15,6 @@ import {
 } from '@caskade/engine/internal'
 import type { NewNode } from '../coordination/create-topology.js'
 import { ClusterClock, canBeOutvoted } from '../health/cluster-clock.js'
-import { type FutureTimes, futureTimes } from '../health/future-times.js'
 import {
   dropIdentity,
   storedIdentity,
@@ -334,15 +333,11 @@ export class RunningNode extends NodeRequests {
     return this.clusterClock.time.isHeld ? (this.core?.health?.offset.stuckMs ?? 0) : 0
   }
 
-  /** How far the times that this node has stored or heard of lie in the future, because a clock was once ahead. */
-  get futureTimes(): FutureTimes {
-    const { now } = this
-    return futureTimes({
-      wallMs: now.wallMs,
-      fenceMs: this.core?.node?.repair.fenceClock.at(now.monotonicMs) ?? 0,
-      storeBehindMs: this.records.clock.behindMs ?? 0,
-      partitionTime: this.strong?.times.latest ?? 0,
-    })
+  /** How far the clock is behind the time at which this node's data stands still, or 0. */
+  get stuckAheadMs(): number {
+    const { time, now } = this.clusterClock
+    const aheadMs = (this.core === undefined && time.isHeld ? time.latestMs : this.stuckMs) - now()
+    return Math.max(0, Math.round(aheadMs))
   }
 
   /** The address at which other nodes reach this one, as `HOST:PORT`. */

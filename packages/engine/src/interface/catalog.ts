@@ -134,7 +134,7 @@ export interface CatalogLoading {
   readonly id: string
   /** Whether the database was empty after it had been closed, so that all its keys come from the restore or import. */
   readonly isChecked: boolean
-  /** What is being restored, as JSON. Absent for an import, and while a restore is being discarded. */
+  /** What is being restored, or how far the expiries are rewritten, as JSON. Absent for an import, and while a restore is being discarded. */
   readonly plan?: string | undefined
 }
 

@@ -269,7 +269,7 @@ export function createMetrics(sources: MetricSources): Metrics {
   )
   gauge(
     'caskade_cluster_time_ahead_seconds',
-    'How far a write fence or a stored time lies in the future, because a clock was once ahead.',
+    'How far the clock is behind a stored time that stands still since before an upgrade.',
     () => sources.timeAheadMs() / 1000,
   )
 

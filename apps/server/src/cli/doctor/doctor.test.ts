@@ -56,20 +56,11 @@ test.each([
   expect(texts).toEqual(warnings.map((text) => expect.stringContaining(text)))
 })
 
-test('times that a wrong clock has left in the future are named', () => {
-  const nodes = [{}, { fenceAheadMs: 3_540_000 }, { storedTimeAheadMs: 20_000 }, { storedTimeAheadMs: 40_000 }]
+test('a time that stands still is named', () => {
+  const nodes = [{}, { storedTimeAheadMs: 0 }, { storedTimeAheadMs: 20_000 }, { storedTimeAheadMs: 40_000 }]
   const report = { nodes: nodes.map((each, i) => ({ node: i + 1, state: 'alive', ...each })) } as ClusterReport
   expect(findingsOf(report, []).clocks).toMatchObject([
-    {
-      level: 'warning',
-      text: expect.stringMatching(
-        /^The minimum timestamp for multi-master writes \(the write fence\) is 59 min in the future/,
-      ),
-    },
-    {
-      level: 'warning',
-      text: expect.stringMatching(/^The latest timestamp in the data of nodes 3 and 4 is up to 40 s in the future/),
-    },
+    { level: 'warning', text: expect.stringMatching(/^The time of nodes 3 and 4 stands still for up to 40 s/) },
   ])
 })
 

@@ -2,7 +2,7 @@ import { clockOffsetMaxMs } from '@caskade/cluster/internal'
 import type { Checkup } from '../../admin/checkup.js'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { stallMessages } from '../../admin/cluster-summary.js'
-import { futureFenceMessages, futureTimeMessages, unfitMessages } from '../../admin/health-summary.js'
+import { stuckTimeMessages, unfitMessages } from '../../admin/health-summary.js'
 import { nodeNames } from '../../admin/node-names.js'
 import { linkMessages } from '../../admin/redundancy-summary.js'
 import { damageMessages, lossMessages } from '../../admin/scrub/damage-summary.js'
@@ -61,7 +61,7 @@ export function findingsOf(
     addresses: inspections.flatMap((inspection) => [...addressFindings(inspection, checkups)]),
     tls: tlsFindings(checkups),
     users: userFindings(checkups),
-    clocks: [...inspections.flatMap((inspection) => [...clockFindings(inspection)]), ...futureTimeFindings(report)],
+    clocks: [...inspections.flatMap((inspection) => [...clockFindings(inspection)]), ...stuckTimeFindings(report)],
     disks: [
       ...pauseMessages(report.pausedCopies).map((text) => problem(text, pauseAdvice)),
       ...checkups.flatMap((checkup) => [...diskFindings(checkup)]),
@@ -209,17 +209,11 @@ function* clockFindings({ member, clockOffsetMs = 0 }: NodeInspection): Generato
   )
 }
 
-function* futureTimeFindings({ nodes }: ClusterReport): Generator<Finding> {
-  for (const text of futureFenceMessages(nodes))
+function* stuckTimeFindings({ nodes }: ClusterReport): Generator<Finding> {
+  for (const text of stuckTimeMessages(nodes))
     yield warning(
       text,
-      'Keep all clocks correct. If an upgrade is in progress, finish it. ' +
-        'No write is lost, and the timestamps return to normal by themselves within twice that duration.',
-    )
-  for (const text of futureTimeMessages(nodes))
-    yield warning(
-      text,
-      `Restart a single node. In a larger cluster, wait until the clocks have reached that timestamp, or see ${manualPage('runbooks/wrong-clock.md#after-a-clock-was-ahead')}.`,
+      `Finish the upgrade when writes may pause, or else restart a node. See ${manualPage('runbooks/wrong-clock.md#after-a-clock-was-ahead')}.`,
     )
 }
 

@@ -165,7 +165,13 @@ export class BucketMoves {
         `the keys of the ${bucketLabel(move)} are moving, and only one move runs at a time: wait until it has ended`,
       )
     const { topology, records } = localMember.node
-    if ((topology ?? records).catalog?.value?.loading?.kind === 'import')
+    const loading = (topology ?? records).catalog?.value?.loading?.kind
+    if (loading === 'time')
+      throw new RequestError(
+        'CASKADE_UNAVAILABLE',
+        'keys cannot move while their expiries are rewritten: try again later',
+      )
+    if (loading === 'import')
       throw new RequestError(
         'CASKADE_UNAVAILABLE',
         'keys cannot move while "caskade import --follow" is loading them: end it first, or run "caskade import --finish"',

@@ -424,7 +424,7 @@ function withoutExpiredValues(result: ValueResult, clock: RequestClock): Success
     : { status: 'ok', values, version, context, timestampMs, repairedMs, foundWrite }
 }
 
-const asPromise = (submit: (done: ResultCallback) => void): Promise<SuccessResult> =>
+export const asPromise = (submit: (done: ResultCallback) => void): Promise<SuccessResult> =>
   new Promise((resolve, reject) => {
     submit((result) => (result.status === 'error' ? reject(errorOf(result)) : resolve(result)))
   })
@@ -467,6 +467,15 @@ export const restoredValues = (siblings: readonly RecordOperation[], now: number
     value: withTag(tag, value),
     expiresAt: ttlMs === 0 ? expiresAt : now + ttlMs,
   }))
+
+/** Returns the write that replaces a key's record by these values, latest first. */
+export const replacementIn = (
+  { replication }: MultiMasterBucket,
+  values: RestoredRecord['values'],
+): MultiMasterWrite =>
+  replication.resolution.rule === 'lww'
+    ? values[0]!
+    : { value: values[0]!.value, restoredRecord: { values, replaces: true } }
 
 export const siblingsOf = (key: Uint8Array, { values, version }: ValueResult): Entry[] =>
   values.map(({ value, timestampMs: writtenAt, expiresAt }) => ({

@@ -1,11 +1,11 @@
-import { clientKeyOf, storedKey } from '@caskade/cluster/internal'
+import { clientKeyOf, storedKey, type ValueResult } from '@caskade/cluster/internal'
 import { slotOfKey } from '@caskade/engine'
-import type { TaskRound } from '@caskade/engine/internal'
+import { storedExpiryOf, type TaskRound } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { keyName } from '../../../keyspace/keys.js'
 import type { RequestError } from '../../../keyspace/request-error.js'
 import type { BucketPage, ListedKey } from '../../multi-master/bucket-pages.js'
-import { readBefore } from '../../multi-master/multi-master.js'
+import { asPromise, readBefore, replacementIn } from '../../multi-master/multi-master.js'
 import { partitionError } from '../../request/partition-error.js'
 import type { Lease } from './leased-work.js'
 import type { SubtaskRequest, SubtaskResult } from './range-job-format.js'
@@ -13,8 +13,8 @@ import { failedSubtask, type SubtaskHost } from './subtask-run.js'
 
 const pageKeysMax = 4096
 const pageBytesMax = 1 << 20
-/** Maximum number of concurrent deletions. It is limited because client requests queue behind them. */
-const deletionsPerStep = 256
+/** Maximum number of concurrent writes. It is limited because client requests queue behind them. */
+const writesPerStep = 256
 /**
  * Size in bytes of the partition number in a bucket scan's position. A position is the partition (u16, big-endian)
  * followed by the stored key, so that positions sort in scan order.
@@ -22,9 +22,11 @@ const deletionsPerStep = 256
 const partitionBytes = 2
 
 const keyOf = (text: string): Buffer => Buffer.from(text, 'latin1')
+const hasExpiry = ({ result }: ListedKey): boolean =>
+  result?.status === 'ok' && result.values.some(({ expiresAt }) => expiresAt !== 0)
 
 /**
- * Executes one node's share (a subtask) of a cluster-wide count or bulk deletion in a multi-master bucket. It processes
+ * Executes one node's share (a subtask) of a cluster-wide count, deletion or postponement in a multi-master bucket. It processes
  * the keys of some partitions, in key order or one partition after another. `RangeJobs` creates it at the node that was assigned the
  * subtask.
  */
@@ -61,7 +63,9 @@ export class BucketSubtask {
       for (let keys = 0; last !== undefined && keys < limits.keys && runtime.nowMs() < endMs;) {
         const page = await this.#pageAfter(bucket, last)
         if (action.name === 'count') this.#count(page.found, action.slot)
-        else await this.#delete(bucket, page.found)
+        else if (action.name === 'postpone')
+          await this.#write(page.found.filter(hasExpiry), (each) => this.#postpone(bucket, each, action.leadMs))
+        else await this.#write(page.found, (each) => this.#host.deleteListed(bucket, each, bucketSpec!))
         keys += page.found.length
         last = page.last && this.#cursorAt(bucket, page.last)
       }
@@ -91,11 +95,15 @@ export class BucketSubtask {
       lt: lt === undefined ? undefined : keyOf(lt),
       limit: Math.min(pageKeysMax, this.#host.limits.batchKeys),
       bytesMax: pageBytesMax,
-      // For a bulk deletion, scan all live replicas instead of a quorum. A quorum could miss a value that few replicas
+      // Before writing, scan all live replicas instead of a quorum. A quorum could miss a value that few replicas
       // have, such as a value written at the consistency level `one`.
       ...(action.name === 'count'
         ? { detail: 'none' }
-        : { detail: 'metadata', queriesAll: true, read: readBefore(bucket, level, w) }),
+        : {
+            detail: action.name === 'clear' ? 'metadata' : 'values',
+            queriesAll: true,
+            read: readBefore(bucket, level, w),
+          }),
     })
   }
 
@@ -104,28 +112,39 @@ export class BucketSubtask {
     this.#round.done += counted.length
   }
 
-  /**
-   * Deletes the keys that a scan has found. A key that has changed since the scan is read again and deleted in a second
-   * attempt.
-   */
-  async #delete(bucket: MultiMasterBucket, found: readonly ListedKey[]): Promise<void> {
+  /** Replaces a record by its values with later expiries. No client may write meanwhile. */
+  async #postpone(bucket: MultiMasterBucket, { key, result }: ListedKey, leadMs: number): Promise<'postponed'> {
+    const { multiMaster } = this.#host.deps
+    const values = (result as ValueResult).values.map(({ value, expiresAt }) => ({
+      value,
+      expiresAt: storedExpiryOf(leadMs, expiresAt),
+    }))
+    const write = replacementIn(bucket, values)
+    await asPromise((done) =>
+      multiMaster.submitWrite({ ...bucket, ttlMs: 0 }, key, write, multiMaster.deadlineMs, done),
+    )
+    return 'postponed'
+  }
+
+  /** Writes the keys that a scan has found. A key that has `changed` since then gets another attempt, without its record. */
+  async #write(
+    found: readonly ListedKey[],
+    write: (listed: ListedKey) => Promise<'deleted' | 'postponed' | 'absent' | 'changed'>,
+  ): Promise<void> {
     for (let remaining = found; remaining.length > 0;) {
-      // Before deleting, wait for a fresh lease renewal from the node that coordinates the bulk deletion. If this
-      // machine was suspended, the lease may look valid although the bulk deletion has long ended. The scan may then
-      // have found newer keys, which must not be deleted.
+      // Wait for a fresh lease renewal from the coordinator. If this machine was suspended, the lease may look valid
+      // although the job has long ended. The scan may then have found newer keys, which must not be changed.
       await this.#lease.confirm()
       const changed: ListedKey[] = []
-      for (let at = 0; at < remaining.length; at += deletionsPerStep) {
+      for (let at = 0; at < remaining.length; at += writesPerStep) {
         if (!this.#lease.isValid()) throw partitionError('unavailable')
-        const batch = remaining.slice(at, at + deletionsPerStep)
-        const results = await Promise.allSettled(
-          batch.map((each) => this.#host.deleteListed(bucket, each, this.#request.bucket!)),
-        )
+        const batch = remaining.slice(at, at + writesPerStep)
+        const results = await Promise.allSettled(batch.map(write))
         const errors: RequestError[] = []
         for (const [index, result] of results.entries())
           if (result.status === 'rejected') errors.push(result.reason)
           else if (result.value === 'changed') changed.push({ key: batch[index]!.key })
-          else if (result.value === 'deleted') this.#round.done++
+          else if (result.value !== 'absent') this.#round.done++
         if (errors.length > 0) throw errors.find(({ code }) => code === 'CASKADE_UNCERTAIN') ?? errors[0]
       }
       remaining = changed

@@ -20,6 +20,7 @@ import {
   entryOf,
   errorOf,
   type MultiMasterWrite,
+  replacementIn,
   restoredValues,
   type SuccessResult,
 } from '../../multi-master/multi-master.js'
@@ -247,8 +248,5 @@ const putOf = ({ key, value, tag, expiresAt }: BucketEntry): RecordOperation => 
   conditions: [],
 })
 
-function copyOf({ replication }: MultiMasterBucket, entry: BucketEntry): MultiMasterWrite {
-  const values = restoredValues((entry.siblings ?? [entry]).map(putOf), 0)
-  if (replication.resolution.rule === 'lww') return values[0]!
-  return { value: values[0]!.value, restoredRecord: { values, replaces: true } }
-}
+const copyOf = (bucket: MultiMasterBucket, entry: BucketEntry): MultiMasterWrite =>
+  replacementIn(bucket, restoredValues((entry.siblings ?? [entry]).map(putOf), 0))

@@ -18,18 +18,19 @@ import { encodeLeased } from './range-job-format.js'
 /** The first byte of a RESP integer reply. */
 const integerPrefix = 0x3a
 
-export async function deleteKeys(
+/** Runs a `deletions` or `postponement` command under a lease. */
+export async function writeLeased(
   partitions: Pick<Partitions, 'execute'>,
   partition: number,
-  keys: readonly Uint8Array[],
+  command: Uint8Array,
   leaseId: string,
 ): Promise<void> {
-  decodeVersions((await partitions.execute(partition, encodeLeased(leaseId, encodeDeletions(keys)), true)).reply)
+  decodeVersions((await partitions.execute(partition, encodeLeased(leaseId, command), true)).reply)
 }
 
 /**
  * Deletes collections with DEL, which removes the B-tree pages of small collections much faster than the background
- * garbage collector would. Falls back to `deleteKeys` if DEL returns an error or is too large.
+ * garbage collector would. Falls back to plain deletions if DEL returns an error or is too large.
  */
 export async function deleteCollections(
   partitions: Pick<Partitions, 'execute'>,
@@ -48,7 +49,7 @@ export async function deleteCollections(
   } catch (error) {
     if ((error as RequestError).code !== 'CASKADE_TOO_LARGE') throw error
   }
-  await deleteKeys(partitions, partition, keys, leaseId)
+  await writeLeased(partitions, partition, encodeDeletions(keys), leaseId)
 }
 
 /**

@@ -14,6 +14,7 @@ export type RangeAction =
   | { readonly name: 'collect' }
   | { readonly name: 'index'; readonly number: number }
   | { readonly name: 'unindex' }
+  | { readonly name: 'postpone'; readonly leadMs: number }
   | MoveAction
 
 /** Work of the key move's `step`: copying its closed window, or deleting records that belong to the other store. */

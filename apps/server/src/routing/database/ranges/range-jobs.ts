@@ -118,7 +118,7 @@ export interface RangeJobsDeps extends SubtaskDeps {
 }
 
 /**
- * Runs scatter-gather jobs over key ranges: counts, clears, garbage collection, index maintenance and key moves.
+ * Runs scatter-gather jobs over key ranges: counts, clears, garbage collection, index maintenance, key moves and postponed expiries.
  * `ClusterEnv` owns it, and `StrongRoute` and `MultiMasterRoute` also start jobs. See
  * docs/internals/cluster/range-jobs.md.
  *
@@ -302,7 +302,8 @@ export class RangeJobs implements SubtaskHost {
       if (!isLocal || hasSameHandle) await runtime.sleep(pauseMs)
     }
     state.leasedUntilMs = Math.max(state.leasedUntilMs, respondedAtMs + leaseWaitMs)
-    return failedSubtask(request.action.name === 'clear' ? partitionError('uncertain') : unavailable())
+    const mayWriteLate = request.action.name === 'clear' || request.action.name === 'postpone'
+    return failedSubtask(mayWriteLate ? partitionError('uncertain') : unavailable())
   }
 
   // Leader side: accepting subtasks from a coordinator, and running them under a lease

@@ -2,6 +2,7 @@ import { type ListedPage, sortedByPartition, WriteCursor } from '@caskade/cluste
 import { compareBytes, isOfCollection, slotOfKey } from '@caskade/engine'
 import { compareSlices, kindOf, type TaskRound, tagIs } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
+import { encodeDeletions, encodePostponement } from '../../../keyspace/forwarded-command-format.js'
 import { keyName } from '../../../keyspace/keys.js'
 import type { LocalMember } from '../../member/local-member.js'
 import type { BucketKeys } from '../../multi-master/bucket-keys.js'
@@ -12,7 +13,7 @@ import type { ClusterScans } from '../../strong/cluster-scans.js'
 import type { Partitions } from '../../strong/partitions.js'
 import { WriteSteps, writeOrSplit } from '../write-steps.js'
 import type { Lease } from './leased-work.js'
-import { deleteCollections, deleteKeys, workOnIndexIn } from './partition-writes.js'
+import { deleteCollections, workOnIndexIn, writeLeased } from './partition-writes.js'
 import type { ClearQuorum, SubtaskRequest, SubtaskResult } from './range-job-format.js'
 
 /**
@@ -72,7 +73,7 @@ export const isRetryable = (code: string): boolean =>
 
 /**
  * Executes one subtask (about a second of work) of a scatter-gather job in the strong buckets: scans the keys of some
- * partitions, and counts, deletes or indexes them. `RangeJobs` creates it at the partitions' leader.
+ * partitions, and counts, deletes, postpones or indexes them. `RangeJobs` creates it at the partitions' leader.
  *
  * A partition that fails is dropped from the subtask and omitted from `completed`, so that the coordinator retries it.
  */
@@ -168,7 +169,7 @@ export class SubtaskRun {
     for (const cursor = new WriteCursor().begin(bytes); cursor.next();) {
       const { keyStart, keyEnd, tag } = cursor
       if (until !== undefined && compareSlices(bytes, keyStart, keyEnd, until, 0, until.length) > 0) break
-      if (!isSelected(tag)) continue
+      if (!isSelected(tag) || (action.name === 'postpone' && cursor.expiresAt === 0)) continue
       this.#listed++
       if (action.name === 'count') {
         if (action.slot === undefined || action.slot === slotOfKey(bytes, keyStart, keyEnd)) this.#round.done++
@@ -176,7 +177,7 @@ export class SubtaskRun {
       }
       const key = bytes.subarray(keyStart, keyEnd)
       const partition = localMember.partitionOf(bytes, keyStart, keyEnd)
-      if (isOfCollection(tag) && action.name !== 'index') this.#collections.push(key)
+      if (isOfCollection(tag) && action.name !== 'index' && action.name !== 'postpone') this.#collections.push(key)
       else if (this.#keys[partition]?.push(key) === undefined) this.#keys[partition] = [key]
       this.#batch.keys++
       this.#batch.bytes += key.length
@@ -193,7 +194,9 @@ export class SubtaskRun {
     this.#collections = []
     this.#batch = { keys: 0, bytes: 0 }
     const write: PartitionWrite = (partition, keys) => {
-      if (action.name === 'clear') return deleteKeys(partitions, partition, keys, leaseId)
+      if (action.name === 'clear') return writeLeased(partitions, partition, encodeDeletions(keys), leaseId)
+      if (action.name === 'postpone')
+        return writeLeased(partitions, partition, encodePostponement(action.leadMs, keys), leaseId)
       const index = action.name === 'index' ? action : undefined
       return workOnIndexIn(partitions, partition, { action: index ? 'add' : 'remove', index, keys })
     }
