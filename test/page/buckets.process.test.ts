@@ -114,6 +114,31 @@ describe.skipIf(!hasChromium)('the admin page with buckets', () => {
     expect(problems).toEqual([])
   })
 
+  test('a move shows its progress and why it waits, until it has ended', async () => {
+    const cluster = await createTestCluster({ nodes: 3, partitions: 2 })
+    onTestFinished(() => cluster.close())
+    const url = `http://127.0.0.1:${cluster.node(1).server.http.port}`
+    const put = async (path: string, body: string) =>
+      (await fetch(`${url}/api/v1/${path}`, { method: 'PUT', headers: { 'content-type': 'application/json' }, body }))
+        .status
+    for (const key of ['user:1', 'user:2']) expect(await put(`kv/${key}`, '{"value": 1}')).toBe(200)
+    await cluster.stop(3)
+    await expect.poll(() => put('buckets/user:', '{"kind": "multi-master"}'), { timeout: 30_000 }).toBe(200)
+    const { page } = await openPage(browser, `${url}/#/storage`)
+    const buckets = card(page, 'Buckets')
+    await expect
+      .poll(() => buckets.getByRole('status').allTextContents(), { timeout: 30_000 })
+      .toEqual([
+        'The keys of the bucket "user:" are moving to its new multi-master settings: 0 of about 2 are done. ' +
+          'The move is waiting: node 3 is down or not ready, and a move needs all nodes.',
+      ])
+    await buckets.getByRole('cell', { name: 'multi-master (moving, 0 %)' }).waitFor()
+    await expectAccessible(page)
+    await cluster.restart(3)
+    await buckets.getByRole('cell', { name: 'multi-master', exact: true }).waitFor({ timeout: 60_000 })
+    expect(await buckets.getByRole('status').count()).toBe(0)
+  })
+
   test('a prefix cannot turn the health line backwards', async () => {
     const cluster = await createTestCluster({ nodes: 2, partitions: 2 })
     onTestFinished(() => cluster.close())

@@ -23,6 +23,9 @@ const headerBytes = 25
  */
 export const pieceStart = { followsAnother: 0, beginsChain: 1 } as const
 
+/** The key of the settings that were read after the changes of their piece. The other settings have an empty key. */
+export const laterSettingsKey = 'later'
+
 export interface BackupRecord {
   readonly kind: (typeof kinds)[number]
   /** The key as stored, including its database prefix. In a `deleteRange` record, the inclusive start of the range. */
@@ -187,6 +190,15 @@ export function* decodeRecords(list: Uint8Array): Generator<BackupRecord, undefi
     const { kind, key, bytes, keyEnd, end, tag, expiresAt, stamp, time } = cursor
     yield { kind, key, value: bytes.subarray(keyEnd, end), tag, expiresAt, stamp, time }
   }
+}
+
+/** Returns the JSON of the settings with this key at the start of a list, if it has them. */
+export function settingsTextIn(list: Uint8Array, key = ''): string | undefined {
+  for (const record of decodeRecords(list)) {
+    if (record.kind !== 'settings') break
+    if (Buffer.from(key).equals(record.key)) return Buffer.from(record.value).toString()
+  }
+  return undefined
 }
 
 /** Whether a list has a collection with redo records, which release 0.6.0 cannot read. */

@@ -16,14 +16,14 @@ import {
   restorableSpans,
 } from './coverage-policy.js'
 import { BackupError, TransientRefusal } from './errors.js'
-import { type AppliedChanges, baseAlone, multiMasterPointOf } from './multi-master-policy.js'
+import { type AppliedChanges, baseAlone, isStrongOnly, multiMasterPointOf } from './multi-master-policy.js'
 import { MultiMasterWriter } from './multi-master-writer.js'
 import { type Base, type RepositoryContents, type TimelinePoint, takeoverName } from './object-name-format.js'
 import { pause } from './pace.js'
 import { gapReasons, PieceWriter } from './piece-writer.js'
 import { pruneRepository } from './pruning.js'
 import { PublicationMonitor } from './publication-monitor.js'
-import { type DatabaseSettings, formats, multiMasterPrefixes, type Repository } from './repository.js'
+import { type DatabaseSettings, formats, hasMultiMasterAfter, type Repository } from './repository.js'
 import type { RunnerReport } from './runner-report.js'
 import type { Source } from './source.js'
 import { RestartRun, SourceLineage } from './source-lineage.js'
@@ -157,10 +157,14 @@ export class BackupRun {
       : this.#lineage.pointAt((await this.#firstBaseStart(contents, settings)) ?? now.end.time)
     const clocksAgreedUpTo = chain === undefined ? Math.min(end.time, hybridTimeOf(this.#source.clockMs())) : end.time
     this.#unsure = new UnsureSpanWriter(repository, this.#lineage.newestTimeline.id, contents, chain, clocksAgreedUpTo)
-    const monitor = new PublicationMonitor(this.#source, status.isOn ? status : await history.status())
+    const monitor = new PublicationMonitor(this.#source)
     const multiMaster = new MultiMasterWriter(repository, monitor, end.time)
-    multiMaster.hasBuckets = multiMasterPrefixes(settings).length > 0
-    const isEmpty = !multiMaster.hasBuckets && this.#base?.settingsHash === settingsHashOf(settings)
+    multiMaster.hasBuckets = hasMultiMasterAfter(settings, end.time)
+    // Runners that skip multi-master changes cannot read the settings of a database with moves.
+    const isEmpty =
+      settings.moves === undefined
+        ? !multiMaster.hasBuckets && this.#base?.settingsHash === settingsHashOf(settings)
+        : this.#base !== undefined && isStrongOnly(contents, this.#base)
     if (chain !== undefined) multiMaster.resume(contents, chain, isEmpty ? this.#base : undefined)
     this.#multiMaster = multiMaster
     const users = new UsersWriter(this.#source, repository, () => this.#options.onEvent?.({ type: 'users-omitted' }))

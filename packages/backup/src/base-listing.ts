@@ -5,7 +5,7 @@ import { hasEnclosingBucket } from './bucket-layout.js'
 import { BackupError, codeOf } from './errors.js'
 import { groupsOf } from './leader-groups.js'
 import { type MergeWindow, mergeWindow } from './record-merge.js'
-import type { BucketSettings } from './repository.js'
+import { type BucketSettings, isMoving, type Move } from './repository.js'
 import { SortedStreams } from './sorted-streams.js'
 import type { DumpPage, Source } from './source.js'
 
@@ -32,6 +32,7 @@ export interface ListingOptions {
   /** Saved position within a multi-master bucket, from which the scan resumes. */
   readonly bucket?: BucketProgress | undefined
   readonly buckets: readonly BucketSettings[]
+  readonly moves?: readonly Move[] | undefined
   readonly windowBytes: number
   /**
    * Rate limiter, called after each fetched page of records. `leaders` is the number of leader nodes that are being
@@ -84,7 +85,9 @@ export async function* scanWindows(
   start: Uint8Array,
   options: ListingOptions,
 ): AsyncGenerator<ScannedWindow, undefined> {
-  const cluster = source.cluster?.leaders().length ? source.cluster : undefined
+  // Only a scan in key order finds each key once while keys move.
+  const isOrdered = isMoving(options)
+  const cluster = !isOrdered && source.cluster?.leaders().length ? source.cluster : undefined
   if (hasEnclosingBucket(options.buckets)) {
     // The parallel scan and the scan through one node have different orders, so each resumes only its own positions.
     if (cluster !== undefined && (start.length === 0 || options.bucket !== undefined))
@@ -93,7 +96,7 @@ export async function* scanWindows(
       throw new BackupError('CASKADE_UNAVAILABLE', 'the partition leaders are not known yet: try again')
   } else if (cluster !== undefined) return yield* new ClusterScan(cluster, options).windows(start)
   for (let after: Uint8Array | undefined = start; after !== undefined;) {
-    const page: DumpPage = await source.dump(after)
+    const page: DumpPage = await source.dump(after, isOrdered)
     await options.pace(page.records.length, 1)
     after = page.last
     yield scannedWindowOf(page)

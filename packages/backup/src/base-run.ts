@@ -24,6 +24,7 @@ import {
   type BaseSummary,
   type DatabaseSettings,
   formats,
+  isMoving,
   multiMasterPrefixes,
   type Repository,
 } from './repository.js'
@@ -75,8 +76,8 @@ const estimateEveryMs = 500
  */
 const defaultProgressEveryMs = (parts: number): number => Math.min(60_000, 1000 + 20 * parts)
 
-export function settingsHashOf({ catalog, buckets }: DatabaseSettings): string {
-  return hash('sha256', JSON.stringify([buckets, ...indexDefinitionsIn(catalog)])).slice(0, 8)
+export function settingsHashOf({ catalog, buckets, moves = [] }: DatabaseSettings): string {
+  return hash('sha256', JSON.stringify([buckets, ...indexDefinitionsIn(catalog), ...moves])).slice(0, 8)
 }
 
 /**
@@ -119,6 +120,11 @@ interface ScanPosition {
 
 type Estimate = Pick<Extract<BackupEvent, { type: 'progress' }>, 'fraction' | 'bucket'>
 
+/** The beginning and the end of a move change the order of a scan. */
+function checkMoves(scanned: DatabaseSettings, { moves }: DatabaseSettings): void {
+  if (JSON.stringify(scanned.moves) !== JSON.stringify(moves)) throw new RestartRun()
+}
+
 /** Among nested buckets, a scan position means something else once a bucket has been created or deleted. */
 function checkLayout({ buckets: scanned }: DatabaseSettings, { buckets }: DatabaseSettings): void {
   const isSame = scanned.length === buckets.length && scanned.every((each, i) => isSameBucket(each, buckets[i]))
@@ -126,7 +132,8 @@ function checkLayout({ buckets: scanned }: DatabaseSettings, { buckets }: Databa
 }
 
 /** Returns a function that estimates, from a scan position, how much of the scan is done. */
-function estimator(source: Source, { buckets }: DatabaseSettings): (position: ScanPosition) => Promise<Estimate> {
+function estimator(source: Source, settings: DatabaseSettings): (position: ScanPosition) => Promise<Estimate> {
+  const buckets = isMoving(settings) ? [] : settings.buckets
   let fraction: number | undefined
   let dueMs = 0
   const isNested = hasEnclosingBucket(buckets)
@@ -174,7 +181,9 @@ export async function scanBase(
   const nameOf = (number: number) => partName(from, number, runId)
   const latestTime = async () => {
     const { latest } = await source.history.read({ signal })
-    checkLayout(settings, await lineage.revalidate())
+    const current = await lineage.revalidate()
+    checkMoves(settings, current)
+    checkLayout(settings, current)
     return latest
   }
   const limiter = new Pace(bytesPerSecond ?? leaderBytesPerSecond)
@@ -216,7 +225,15 @@ export async function scanBase(
   const windows: MergeWindow[] = []
   let [number, bytes] = [parts.length, 0]
   const options = { ...settings, bucket: resumeFrom.bucket, windowBytes: partBytes, pace }
-  for await (const { window, ...position } of scanWindows(source, start, options)) {
+  async function* scanned(): ReturnType<typeof scanWindows> {
+    try {
+      yield* scanWindows(source, start, options)
+    } catch (error) {
+      if (!signal.aborted) checkMoves(settings, await lineage.revalidate())
+      throw error
+    }
+  }
+  for await (const { window, ...position } of scanned()) {
     const added = bytesOfWindow(window)
     if (added > 0) windows.push(window)
     bytes += added

@@ -36,8 +36,14 @@ function bucketOf<Bucket extends Layout[number]>(buckets: readonly Bucket[], key
   return buckets.filter(({ prefix }) => key.startsWith(prefix)).sort((a, b) => longestFirst(a.prefix, b.prefix))[0]
 }
 
+export const bucketOfKey = <Bucket extends Layout[number]>(
+  buckets: readonly Bucket[],
+  storedKey: Uint8Array,
+): Bucket | undefined =>
+  databaseOfKey(storedKey) === 0 ? bucketOf(buckets, Buffer.from(storedKey).toString()) : undefined
+
 export const isMultiMasterKey = (buckets: Layout, storedKey: Uint8Array): boolean =>
-  databaseOfKey(storedKey) === 0 && bucketOf(buckets, Buffer.from(storedKey).toString())?.kind === 'multi-master'
+  bucketOfKey(buckets, storedKey)?.kind === 'multi-master'
 
 /**
  * Returns a test of whether a restored record belongs in a multi-master bucket. That includes a live strong value whose
@@ -53,7 +59,7 @@ export function multiMasterRecordTest(buckets: Layout, nowMs: number): (record: 
       databaseOfKey(record.key) === 0)
 }
 
-/** Returns `buckets` with only those changes that give the key the bucket which it has in `later`. */
+/** Returns `buckets` with only those changes that give the key the bucket which it has in `later`. They stay sorted. */
 export function withBucketOfKey(
   buckets: readonly BucketSettings[],
   later: readonly BucketSettings[],
@@ -62,12 +68,12 @@ export function withBucketOfKey(
   const text = Buffer.from(key).toString()
   const owner = bucketOf(later, text)
   const kept = buckets.filter(({ prefix }) => !text.startsWith(prefix) || prefix.length < (owner?.prefix.length ?? 0))
-  return owner === undefined ? kept : [...kept, owner]
+  return owner === undefined ? kept : [...kept, owner].sort((a, b) => (a.prefix < b.prefix ? -1 : 1))
 }
 
 /**
  * Leaves out the multi-master keys of a base backup whose bucket is another one at the recovery point. Such a change is
- * possible only while the keys do not exist, so they were deleted after the base.
+ * possible only while the keys do not exist, unless they move, so they were deleted after the base.
  */
 export function survivingSiblings(base: Layout, restored: Layout): SiblingFilter {
   const prefixes = new Set([...base, ...restored].map(({ prefix }) => prefix)).add('')

@@ -9,31 +9,27 @@ import { countKeys } from './key-counts.js'
 import { loadCommands } from './load-commands.js'
 import { mergeWindow } from './record-merge.js'
 import { type RecoveryPointOptions, RecoveryPointReader } from './recovery-point-reader.js'
-import type { DatabaseSettings } from './repository.js'
 import { ServerDestination } from './server-destination.js'
 import { clientSource, type RawClient } from './source.js'
 
 /**
  * Test-restores the multi-master keys of a recovery point to an empty node, scans them back, and compares the result
- * with the backup. `settings` are those at the recovery point, and `offsetMs` is its `expiryOffsetMs`.
+ * with the backup. `offsetMs` is its `expiryOffsetMs`.
  */
 export async function proveBuckets(
   client: RawClient,
-  settings: DatabaseSettings,
   offsetMs: number,
   options: RecoveryPointOptions,
 ): Promise<{ records: number; isEqual: boolean }> {
-  const { recoveryPoint, signal, onProgress } = options
+  const { recoveryPoint, settings, signal, onProgress } = options
   const startMs = Date.now()
   const [expected, actual] = [new SiblingDigest(startMs), new SiblingDigest(startMs)]
   await using destination = new ServerDestination(client, { workDirectory: '', bytesPerSecond: 0, signal })
   await destination.createBuckets(settings)
   let records = 0
-  // `time` limits only the changes of strong keys, which this test does not need.
-  const reader = new RecoveryPointReader({
-    ...options,
-    recoveryPoint: { ...recoveryPoint, time: recoveryPoint.base.from },
-  })
+  // `time` limits only the changes of strong keys, which this test needs only if keys have moved.
+  const time = settings.moves!.length > 0 ? recoveryPoint.time : recoveryPoint.base.from
+  const reader = new RecoveryPointReader({ ...options, recoveryPoint: { ...recoveryPoint, time } })
   for await (const { window, progress } of reader.windows({ slices: 0 })) {
     const siblings: BackupRecord[] = []
     for (const record of decodeRecords(mergeWindow(window)))

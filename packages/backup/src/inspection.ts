@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -290,9 +290,9 @@ async function readAll(
   return { objects: objects.size + contents.bases.length + Number(users !== undefined), problems }
 }
 
-/** An order-dependent hash of the records that have not expired at `nowMs`. */
+/** A hash of the records that have not expired at `nowMs`, in any order. */
 class Digest {
-  readonly #hash = createHash('sha256')
+  sum = 0n
   readonly #nowMs: number
 
   constructor(nowMs: number) {
@@ -301,11 +301,8 @@ class Digest {
 
   add({ key, value, tag, expiresAt }: Pick<BackupRecord, 'key' | 'value' | 'tag' | 'expiresAt'>): void {
     if (expiresAt !== 0 && expiresAt <= this.#nowMs) return
-    this.#hash.update(encodeRecords([{ kind: 'put', key, value, tag, expiresAt, stamp: 0, time: 0 }]))
-  }
-
-  end(): string {
-    return this.#hash.digest('hex')
+    const record = encodeRecords([{ kind: 'put', key, value, tag, expiresAt, stamp: 0, time: 0 }])
+    this.sum += BigInt(`0x${hash('sha256', record)}`)
   }
 }
 
@@ -353,14 +350,16 @@ async function prove(
     if (client === undefined)
       throw new TypeError("the option startNode must return a database that was opened with open('caskade://…')")
     await using pool = new JobPool(jobsOf())
-    const { records, isEqual } = await proveBuckets(client, settings, expiryOffsetMs(contents, Date.now()), {
+    const { records, isEqual } = await proveBuckets(client, expiryOffsetMs(contents, Date.now()), {
       repository,
       recoveryPoint,
       summary,
       pool,
       directory: join(workPath, 'multi-master'),
       secret: key,
-      multiMaster: { ...multiMaster, buckets: settings.buckets },
+      multiMaster,
+      settings,
+      hasMultiMaster: true,
       signal,
       onProgress,
     })
@@ -408,10 +407,16 @@ async function proveStrong(
 
   const other = basesInChain(contents, chain).findLast((each) => each.base !== base)?.base ?? base
   await using pool = new JobPool(jobsOf())
+  const recoveryPoint = { base: other, chain, time }
+  const summary = await repository.summaryOf(other)
+  const multiMaster = multiMasterPointOf(contents, recoveryPoint)
   const readOptions = {
     repository,
-    recoveryPoint: { base: other, chain, time },
-    summary: await repository.summaryOf(other),
+    recoveryPoint,
+    summary,
+    multiMaster,
+    settings: await settingsAt(repository, recoveryPoint, summary, multiMaster),
+    hasMultiMaster: false,
     pool,
     directory: join(workPath, 'changes'),
     secret: key,
@@ -421,7 +426,7 @@ async function proveStrong(
   for await (const { window } of new RecoveryPointReader(readOptions).windows({ slices: 0 }))
     for (const record of decodeRecords(mergeWindow(window))) expected.add(record)
   const problems = damage.map((what) => `a restore from ${base.name} is damaged: ${what}`)
-  if (actual.end() !== expected.end())
+  if (actual.sum !== expected.sum)
     problems.push(`the records restored from ${base.name} differ from those restored from ${other.name}`)
   return { problems, restored: { at, records, bases: other === base ? 1 : 2 } }
 }

@@ -84,7 +84,7 @@ test.each([1, 2])('seed %i: each key comes once with its last state, also after 
       mergeWindow({ layers: [{ lists: [await merge.withoutChanged(index, part, siblingFilter)] }], siblingFilter }),
     )
   const sorted: string[] = []
-  for await (const { window } of merge.windows(new Uint8Array(), siblingFilter))
+  for await (const { window } of merge.windows(new Uint8Array(), { siblingFilter: siblingFilter }))
     sorted.push(...collect(mergeWindow(window)))
 
   const live = [...model].filter(([, siblings]) => siblings.length > 0)

@@ -22,6 +22,7 @@ const bitOf = ({ bytes, keyStart, keyEnd }: RecordCursor): number =>
  *
  * A base has these keys in hash order, so it cannot be merged with sorted changes directly. Instead, a bitmap of hashes
  * tells which keys may have changed. Only those are set aside, sorted on disk, and merged with the changes at the end.
+ * So are all keys that `isMoved` accepts, of either kind.
  */
 export class MultiMasterMerge {
   /** Total size of the sorted changes. */
@@ -35,7 +36,10 @@ export class MultiMasterMerge {
   readonly #bitmap = new Uint8Array(bitmapBytes)
   readonly #unsorted: PieceChanges[] = []
 
-  constructor(options: RunOptions) {
+  readonly #isMoved: ((key: Uint8Array) => boolean) | undefined
+
+  constructor(options: RunOptions, isMoved?: (key: Uint8Array) => boolean) {
+    this.#isMoved = isMoved
     this.#options = options
     this.#changes = new ChangeRuns({ ...options, directory: join(options.directory, 'multi-master-changes') })
     this.#asides = new ChangeRuns({ ...options, directory: join(options.directory, 'multi-master-base') })
@@ -71,8 +75,8 @@ export class MultiMasterMerge {
     let length = 0
     for (const cursor = new RecordCursor(part); cursor.next();) {
       const { kind, bytes, start, end } = cursor
-      if (kind !== 'sibling' || !this.#mayHaveChanged(cursor) || isOmitted(filter, cursor))
-        length = copyBytes(bytes, start, end, kept, length)
+      const mayChange = kind === 'sibling' && this.#mayHaveChanged(cursor) && !isOmitted(filter, cursor)
+      if (!mayChange && !this.#isMoved?.(cursor.key)) length = copyBytes(bytes, start, end, kept, length)
       else {
         if (asides.length === 0 || cursor.compareKey(asides.at(-1)!.key) !== 0)
           asides.push({ key: cursor.key, siblings: [] })
@@ -103,7 +107,7 @@ export class MultiMasterMerge {
    */
   async *windows(
     after: Uint8Array,
-    siblingFilter: SiblingFilter,
+    filters: Pick<MergeWindow, 'siblingFilter' | 'moved'>,
   ): AsyncGenerator<{ window: MergeWindow; fraction: number }, undefined> {
     const { key, jobBytes, signal } = this.#options
     await this.#asides.add(this.#unsorted.splice(0))
@@ -114,7 +118,7 @@ export class MultiMasterMerge {
       const window = await reader.take(jobBytes)
       isDone = window.last === undefined
       const fraction = isDone ? 1 : reader.bytesRead / reader.bytes
-      yield { window: { ...window, holdsStates: true, siblingFilter }, fraction }
+      yield { window: { ...window, holdsStates: true, ...filters }, fraction }
     }
   }
 }

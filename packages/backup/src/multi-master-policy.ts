@@ -64,10 +64,12 @@ export const publicationAt = ({ pieces }: Series, time: number): Publication | u
 export const hasCaughtUp = (base: Base, publication: Publication | undefined): publication is Publication =>
   publication !== undefined && publication.upTo >= base.to
 
+export const isStrongOnly = ({ strongOnly }: RepositoryContents, base: Base): boolean =>
+  base.settingsHash === noSettingsHash || strongOnly.includes(base.from)
+
 /** Whether a restore from this base may have multi-master keys, in the base itself or from a bucket created later. */
-export const mayHaveMultiMaster = ({ strongOnly, multiMasterPieces }: RepositoryContents, base: Base): boolean =>
-  (base.settingsHash !== noSettingsHash && !strongOnly.includes(base.from)) ||
-  multiMasterPieces.some(({ to }) => to > base.from)
+export const mayHaveMultiMaster = (contents: RepositoryContents, base: Base): boolean =>
+  !isStrongOnly(contents, base) || contents.multiMasterPieces.some(({ to }) => to > base.from)
 
 export const baseAlone = ({ from }: Base): MultiMasterPoint => ({
   upTo: from,
@@ -82,8 +84,9 @@ export function multiMasterPointOf(
   { base, chain, time }: { readonly base: Base; readonly chain: Chain; readonly time: number },
 ): MultiMasterPoint {
   const series = seriesIn(contents, chain).find(({ from, to }) => from <= base.from && base.from < to)
-  const publication = series && publicationAt(series, time)
-  if (series === undefined || !hasCaughtUp(base, publication)) return baseAlone(base)
+  if (series === undefined) return baseAlone(base)
+  const publication = publicationAt(series, time)
+  if (!hasCaughtUp(base, publication) && !isStrongOnly(contents, base)) return baseAlone(base)
   const changesTo = Math.min(time, series.to)
-  return { ...publication, changesTo, pieces: piecesBetween(series, base.from, changesTo) }
+  return { ...baseAlone(base), ...publication, changesTo, pieces: piecesBetween(series, base.from, changesTo) }
 }

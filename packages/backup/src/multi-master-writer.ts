@@ -27,8 +27,6 @@ export class MultiMasterWriter {
   bytes = 0
   /** Whether the database has multi-master buckets. Without any, empty pieces are put off until there is one. */
   hasBuckets = true
-  /** Whether the current read of the history includes multi-master changes. Otherwise nothing is uploaded. */
-  isFollowing: boolean
   readonly #repository: Repository
   readonly #monitor: PublicationMonitor
   /** The furthest publication that the series records. */
@@ -40,14 +38,13 @@ export class MultiMasterWriter {
   constructor(repository: Repository, monitor: PublicationMonitor, start: number) {
     this.#repository = repository
     this.#monitor = monitor
-    this.isFollowing = monitor.isPublished
     this.seriesStart = start
     this.written = start
   }
 
   /**
    * Continues the series that reaches the chain's end, if there is one. `emptyBase` is the chain's newest base, given
-   * only if the database has had no multi-master bucket at that base and has none now.
+   * only if no multi-master changes can have followed it without a piece.
    */
   resume(contents: RepositoryContents, chain: Chain, emptyBase: Base | undefined): void {
     const series = seriesIn(contents, chain).at(-1)
@@ -63,13 +60,10 @@ export class MultiMasterWriter {
     this.#publication = undefined
   }
 
-  /** Prepares for reading the history after `time`. */
-  async beginRead(time: number, isCluster: boolean, signal: AbortSignal): Promise<void> {
-    const monitor = this.#monitor
+  /** Prepares for a read of the history. */
+  async beginRead(signal: AbortSignal): Promise<void> {
     this.#setBuffered([], [])
-    if (monitor.isPublished ? this.hasBuckets : isCluster) await monitor.refresh(signal)
-    if (!this.isFollowing) this.beginSeries(time)
-    this.isFollowing = monitor.isPublished
+    if (this.hasBuckets) await this.#monitor.refresh(signal)
   }
 
   add({ type, key, time, multiMaster }: HistoryChange): void {
@@ -86,7 +80,6 @@ export class MultiMasterWriter {
 
   /** Uploads the buffered changes up to `end`. It leaves out the time of each reset, so that no series spans one. */
   async writeUpTo({ time: end, timeline }: TimelinePoint): Promise<void> {
-    if (!this.isFollowing) return
     for (const reset of this.#resets.filter((time) => this.written < time && time <= end)) {
       await this.#write(reset - 1, timeline)
       this.beginSeries(reset)
@@ -121,12 +114,12 @@ export class MultiMasterWriter {
 
   /** Whether the cluster publishes changes that cannot be applied to this base, because earlier ones are missing. */
   hasGapAfter(base: Base): boolean {
-    return this.isFollowing && this.hasBuckets && this.seriesStart > base.from
+    return this.hasBuckets && this.seriesStart > base.from
   }
 
   /** Whether the base's multi-master keys only wait for publication to pass its end. */
   isCatchingUpWith(base: Base): boolean {
-    const isCovered = this.isFollowing && this.hasBuckets && this.seriesStart <= base.from
+    const isCovered = this.hasBuckets && this.seriesStart <= base.from
     return isCovered && !hasCaughtUp(base, this.#publication)
   }
 

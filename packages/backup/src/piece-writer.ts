@@ -5,13 +5,14 @@ import {
   type BackupRecord,
   bytesOfRecord,
   encodeRecords,
+  laterSettingsKey,
   listsRedoRecords,
   pieceStart,
 } from './backup-record-format.js'
 import { codeOf } from './errors.js'
 import type { MultiMasterWriter } from './multi-master-writer.js'
 import { pieceName, type TimelinePoint } from './object-name-format.js'
-import { type DatabaseSettings, formats, multiMasterPrefixes, type Repository } from './repository.js'
+import { type DatabaseSettings, formats, hasMultiMasterAfter, type Repository } from './repository.js'
 import type { Source } from './source.js'
 import type { SourceLineage } from './source-lineage.js'
 import type { UnsureSpanWriter } from './unsure-span-writer.js'
@@ -83,14 +84,14 @@ export class PieceWriter {
     const { source, lineage, unsure, multiMaster, users } = this.#deps
     const start = this.written.time
     // Measure publication first, so that the settings have the buckets of all writes that it counts as published.
-    await multiMaster.beginRead(start, lineage.isCluster, signal)
+    await multiMaster.beginRead(signal)
     const settings = await users.store(await lineage.revalidate())
-    multiMaster.hasBuckets = multiMasterPrefixes(settings).length > 0
+    multiMaster.hasBuckets = hasMultiMasterAfter(settings, start)
     await this.#deps.repository.raiseFormatFor(settings)
     let since = lineage.cursorOf(this.written)
     this.#setBuffered([])
     for (let targetTime: number | undefined; ;) {
-      const page = await source.history.read({ since, limit: 10_000, multiMaster: multiMaster.isFollowing, signal })
+      const page = await source.history.read({ since, limit: 10_000, multiMaster: true, signal })
       const clockMs = source.clockMs()
       targetTime ??= page.latest
       for (const change of page.changes) {
@@ -138,13 +139,21 @@ export class PieceWriter {
    */
   async #writeUpTo(end: number, first: readonly BackupRecord[] = []): Promise<void> {
     const { lineage, unsure, repository, multiMaster } = this.#deps
-    await lineage.revalidate()
+    const { buckets, moves } = await lineage.revalidate()
+    // These settings were read after the changes, so they have every move that has made one of them.
+    const later =
+      moves === undefined ? [] : [recordOfSettings({ catalog: undefined, buckets, moves }, laterSettingsKey)]
+    if (moves !== undefined) await repository.raiseFormat(formats.moves)
     await unsure.addSteps(lineage.clockSteps, this.written.time)
     for (const span of lineage.spansAheadOfClock) await unsure.add(span)
     while (this.written.time < end) {
       const from = this.written
       const to = lineage.pointAt(Math.min(end, lineage.endOfTimelineAt(from.time + 1)))
-      const records = [...(to.time === end ? first : []), ...this.#changes.filter(({ time }) => time <= to.time)]
+      const records = [
+        ...(to.time === end ? first : []),
+        ...later,
+        ...this.#changes.filter(({ time }) => time <= to.time),
+      ]
       const start = from.time === this.chainStart ? pieceStart.beginsChain : pieceStart.followsAnother
       const list = encodeRecords(records)
       if (listsRedoRecords(list)) await repository.raiseFormat(formats.redoRecords)
@@ -173,9 +182,9 @@ export class PieceWriter {
   }
 }
 
-const recordOfSettings = (settings: DatabaseSettings): BackupRecord => ({
+const recordOfSettings = (settings: DatabaseSettings, key = ''): BackupRecord => ({
   kind: 'settings',
-  key: new Uint8Array(),
+  key: Buffer.from(key),
   value: Buffer.from(JSON.stringify(settings)),
   tag: 0,
   expiresAt: 0,

@@ -1,4 +1,4 @@
-import { type HistoryStatus, hybridTimeOf, wallMsOf } from '@caskade/engine'
+import { hybridTimeOf, wallMsOf } from '@caskade/engine'
 import type { Publication } from './object-name-format.js'
 import { pause } from './pace.js'
 import type { Source } from './source.js'
@@ -8,16 +8,13 @@ const waitMsMax = 500
 
 /** Measures how far a cluster has published the writes to multi-master buckets into its history. */
 export class PublicationMonitor {
-  /** Whether the history has multi-master changes. It never reverts. */
-  isPublished: boolean
   readonly #source: Source
   /** The measurements, oldest first. Each holds for the history up to `time`, or up to any later time. */
   readonly #measured: { readonly time: number; readonly publication: Publication }[] = []
   #running: Promise<void> | undefined
 
-  constructor(source: Source, status: HistoryStatus) {
+  constructor(source: Source) {
     this.#source = source
-    this.isPublished = status.isOn && status.multiMaster !== undefined
   }
 
   async refresh(signal: AbortSignal): Promise<void> {
@@ -38,7 +35,6 @@ export class PublicationMonitor {
     const requestMs = Math.min(wallMsOf((await history.read({ signal })).end.time), this.#source.clockMs())
     const status = await history.status()
     if (!status.isOn || status.multiMaster === undefined) return
-    this.isPublished = true
     const { unpublishedMs, unreachableNodes } = status.multiMaster
     const upTo = hybridTimeOf(requestMs - unpublishedMs)
     const { latest } = await history.read({ signal })

@@ -3,6 +3,8 @@ import { compareBytes, copyBytes } from '@caskade/engine'
 import { compareSlices } from '@caskade/engine/internal'
 import { RecordCursor } from './backup-record-format.js'
 import { isOmitted, type SiblingFilter } from './bucket-layout.js'
+import { movedKeyTest, stateAs } from './moved-keys.js'
+import type { Move } from './repository.js'
 
 /** A deleted key range. An empty `lt` means that the range has no upper bound. */
 export interface DeletedRange {
@@ -33,6 +35,8 @@ export interface MergeWindow {
   /** Whether the records are states of multi-master keys (see `stateRecord`). The result then has their siblings. */
   readonly holdsStates?: boolean
   readonly siblingFilter?: SiblingFilter
+  /** With `holdsStates`: the moves whose keys get the kind of their bucket, and a filter that omits all strong keys. */
+  readonly moved?: { readonly moves: readonly Move[]; readonly strongKeys: SiblingFilter } | undefined
 }
 
 export const bytesOfWindow = ({ layers }: MergeWindow): number =>
@@ -95,12 +99,18 @@ function siftDown(heap: MergeHead[], head: MergeHead): void {
  * multi-master values (siblings).
  */
 export function mergeWindow(window: MergeWindow): Uint8Array {
-  const { layers, after, last, keepsDeletions = false, holdsStates = false, siblingFilter = [] } = window
+  const { layers, after, last, keepsDeletions = false, holdsStates = false, siblingFilter = [], moved } = window
+  const isMoved = moved && movedKeyTest(moved.moves)
   const merged = Buffer.allocUnsafe(bytesOfWindow(window))
   let length = 0
   const emit = (cursor: RecordCursor): void => {
-    if ((holdsStates || cursor.kind === 'sibling') && isOmitted(siblingFilter, cursor)) return
-    length = copyBytes(cursor.bytes, holdsStates ? cursor.keyEnd : cursor.start, cursor.end, merged, length)
+    if (isMoved?.(cursor.key)) {
+      const isStrong = isOmitted(moved!.strongKeys, cursor)
+      if (!isStrong && isOmitted(siblingFilter, cursor)) return
+      const state = stateAs(!isStrong, cursor.bytes.subarray(cursor.keyEnd, cursor.end))
+      length = copyBytes(state, 0, state.length, merged, length)
+    } else if (!((holdsStates || cursor.kind === 'sibling') && isOmitted(siblingFilter, cursor)))
+      length = copyBytes(cursor.bytes, holdsStates ? cursor.keyEnd : cursor.start, cursor.end, merged, length)
   }
   const advance = (cursor: RecordCursor): boolean => {
     while (cursor.next()) {

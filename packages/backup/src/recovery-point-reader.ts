@@ -1,6 +1,13 @@
 import { Buffer } from 'node:buffer'
 import { hkdfSync } from 'node:crypto'
-import { decodeRecords } from './backup-record-format.js'
+import {
+  type BackupRecord,
+  decodeRecords,
+  laterSettingsKey,
+  type RecordCursor,
+  settingsTextIn,
+  splitRecords,
+} from './backup-record-format.js'
 import {
   isMultiMasterKey,
   noSiblings,
@@ -14,6 +21,7 @@ import { ChangeRuns, type RunOptions } from './change-runs.js'
 import type { PieceChanges } from './change-sort.js'
 import type { RecoveryPoint } from './coverage-policy.js'
 import type { JobPool } from './job-pool.js'
+import { bucketsOfMovedKeys, movedKeyTest, withMovedChanges } from './moved-keys.js'
 import { MultiMasterMerge } from './multi-master-merge.js'
 import type { MultiMasterPoint } from './multi-master-policy.js'
 import type { NamedSpan } from './object-name-format.js'
@@ -23,6 +31,8 @@ import {
   type BasePart,
   type BaseSummary,
   type DatabaseSettings,
+  type Move,
+  movesAfter,
   multiMasterPrefixes,
   type Repository,
 } from './repository.js'
@@ -44,7 +54,7 @@ export interface RestoreProgress {
 
 /**
  * How far a restore has read. The key space is divided into slices: one key range per data object of the base backup,
- * and one for all keys after those. The changed multi-master keys, if any, are a last slice.
+ * and one for all keys after those. The changed multi-master keys and the moved keys, if any, are a last slice.
  */
 export interface RestorePosition {
   /** Number of completely restored key ranges, one per data object of the base backup. */
@@ -62,8 +72,11 @@ export interface RecoveryPointOptions {
   readonly directory: string
   /** Secret from which the restore derives the key that encrypts its temporary sort files. */
   readonly secret: string | Uint8Array | undefined
-  /** The multi-master keys to read, and the buckets at the recovery point. Without it, these keys are left out. */
-  readonly multiMaster?: (MultiMasterPoint & Pick<DatabaseSettings, 'buckets'>) | undefined
+  readonly multiMaster: MultiMasterPoint
+  /** The result of `settingsAt`. */
+  readonly settings: DatabaseSettings
+  /** Whether to read the keys of its multi-master buckets. */
+  readonly hasMultiMaster: boolean
   readonly signal: AbortSignal | undefined
   readonly onProgress: ((progress: RestoreProgress) => void) | undefined
 }
@@ -89,26 +102,34 @@ export async function firstSettings(
 ): Promise<{ settings: DatabaseSettings; to: number } | undefined> {
   for (const { name, to, isTruncated } of pieces) {
     if (isTruncated) continue
-    const first = decodeRecords((await repository.read(name)).subarray(1)).next().value
-    if (first?.kind === 'settings') return { settings: JSON.parse(Buffer.from(first.value).toString()), to }
+    const text = settingsTextIn((await repository.read(name)).subarray(1))
+    if (text !== undefined) return { settings: JSON.parse(text), to }
   }
   return undefined
 }
 
-/** Yields the keys that these pieces put in (`from`, `to`]. */
-async function* keysPut(
+/** Yields the changes of these pieces in (`from`, `to`]. */
+async function* changesOf(
   repository: Repository,
   pieces: readonly NamedSpan[],
   from: number,
   to: number,
-): AsyncGenerator<Uint8Array, undefined> {
-  for (const piece of pieces.filter((each) => each.to > from))
-    for (const { kind, key, time } of decodeRecords((await repository.read(piece.name)).subarray(1)))
-      if (kind === 'put' && from < time && time <= Math.min(to, piece.to)) yield key
+): AsyncGenerator<PieceChanges, undefined> {
+  for (const piece of pieces.filter((each) => each.to > from)) {
+    yield { records: (await repository.read(piece.name)).subarray(1), from, to: Math.min(to, piece.to) }
+    from = piece.to
+  }
+}
+
+async function* putsIn(pieces: AsyncIterable<PieceChanges>): AsyncGenerator<BackupRecord, undefined> {
+  for await (const { records, from, to } of pieces)
+    for (const record of decodeRecords(records))
+      if (record.kind === 'put' && from < record.time && record.time <= to) yield record
 }
 
 /**
- * Returns the last database settings stored up to the recovery point, or else those of the base backup.
+ * Returns the last database settings stored up to the recovery point, or else those of the base backup. Their `moves`
+ * are those that may have run between the base's start and the recovery point.
  *
  * If a key was written after these settings as another kind than they give it, strong or multi-master, its bucket had
  * changed by then, and the next stored settings tell how.
@@ -119,21 +140,31 @@ export async function settingsAt(
   summary: DatabaseSettings,
   multiMaster: MultiMasterPoint,
 ): Promise<DatabaseSettings> {
-  const ended = piecesBetween(chain, base.from, time).filter(({ to }) => to <= time)
-  const { settings = summary, to: from = base.from } = (await firstSettings(repository, ended.reverse())) ?? {}
+  const pieces = piecesBetween(chain, base.from, time)
+  const ended = pieces.filter(({ to }) => to <= time).reverse()
+  const { settings = summary, to: from = base.from } = (await firstSettings(repository, ended)) ?? {}
+  const laterText = settingsTextIn((await repository.read(pieces.at(-1)!.name)).subarray(1), laterSettingsKey)
+  const later: DatabaseSettings = laterText === undefined ? settings : JSON.parse(laterText)
+  const moves = movesAfter(later, base.from)
+  const isMoved = movedKeyTest(moves)
+  const multiMasterChanges = (after: number) => changesOf(repository, multiMaster.pieces, after, multiMaster.changesTo)
+  const strongChanges = (after: number) => changesOf(repository, pieces, after, time)
   let { buckets } = settings
   let next: DatabaseSettings | undefined
-  async function admit(keys: AsyncIterable<Uint8Array>, isMultiMaster: boolean): Promise<void> {
-    for await (const key of keys) {
-      if (isMultiMasterKey(buckets, key) === isMultiMaster) continue
+  async function admit(changes: AsyncIterable<PieceChanges>, isMultiMaster: boolean): Promise<void> {
+    for await (const { key } of putsIn(changes)) {
+      if (isMultiMasterKey(buckets, key) === isMultiMaster || isMoved(key)) continue
       next ??= (await firstSettings(repository, piecesBetween(chain, time, chain.to)))?.settings ?? settings
       if (isMultiMasterKey(next.buckets, key) === isMultiMaster) buckets = withBucketOfKey(buckets, next.buckets, key)
     }
   }
-  await admit(keysPut(repository, multiMaster.pieces, from, multiMaster.changesTo), true)
-  if (multiMasterPrefixes({ ...settings, buckets }).length > 0)
-    await admit(keysPut(repository, piecesBetween(chain, from, time), from, time), false)
-  return { ...settings, buckets }
+  await admit(multiMasterChanges(from), true)
+  if (multiMasterPrefixes({ ...settings, buckets }).length > 0) await admit(strongChanges(from), false)
+  if (moves.length === 0) return { ...settings, buckets, moves }
+  // Settings are read before the changes of their piece, so a move may have begun since that piece's start.
+  const start = Math.max(base.from, ended.find(({ to }) => to === from)?.from ?? 0)
+  const puts = putsIn(withMovedChanges(multiMasterChanges(start), strongChanges(start), moves))
+  return { ...settings, buckets: await bucketsOfMovedKeys({ ...settings, buckets }, later, puts, time), moves }
 }
 
 /**
@@ -146,7 +177,10 @@ export class RecoveryPointReader {
   /** The pieces with the changes of strong keys. */
   readonly #pieces: readonly NamedSpan[]
   readonly #siblingFilter: SiblingFilter
-  /** Absent if there are no changes of multi-master keys to apply. */
+  readonly #moves: readonly Move[]
+  /** Absent without moves. */
+  readonly #isMoved: ((key: Uint8Array) => boolean) | undefined
+  /** Absent if there are no moved keys, and no changes of multi-master keys to apply. */
   readonly #merge: MultiMasterMerge | undefined
   /** Number of pieces of both kinds. */
   readonly #pieceCount: number
@@ -154,16 +188,31 @@ export class RecoveryPointReader {
   #sortedPieces = 0
 
   constructor(options: RecoveryPointOptions) {
-    const { repository, recoveryPoint, summary, multiMaster, pool, directory, secret = 'none', signal } = options
+    const {
+      repository,
+      recoveryPoint,
+      summary,
+      multiMaster,
+      settings,
+      hasMultiMaster,
+      pool,
+      directory,
+      secret = 'none',
+      signal,
+    } = options
     const { base, chain, time } = recoveryPoint
     const salt = `${repository.databaseId}/${base.name}/${time}`
     const key = new Uint8Array(hkdfSync('sha256', secret, salt, 'caskade change run', 32))
     this.#options = options
     this.#runOptions = { directory, key, pool, jobBytes, fanIn, signal }
     this.#pieces = piecesBetween(chain, base.from, time)
-    this.#siblingFilter = multiMaster ? survivingSiblings(summary.buckets, multiMaster.buckets) : noSiblings
-    this.#merge = multiMaster?.pieces.length ? new MultiMasterMerge(this.#runOptions) : undefined
-    this.#pieceCount = this.#pieces.length + (multiMaster?.pieces.length ?? 0)
+    this.#siblingFilter = hasMultiMaster ? survivingSiblings(summary.buckets, settings.buckets) : noSiblings
+    this.#moves = settings.moves ?? []
+    this.#isMoved = this.#moves.length > 0 ? movedKeyTest(this.#moves) : undefined
+    const merges = this.#isMoved !== undefined || (hasMultiMaster && multiMaster.pieces.length > 0)
+    this.#merge = merges ? new MultiMasterMerge(this.#runOptions, this.#isMoved) : undefined
+    // With moves, the pieces of strong keys are read twice.
+    this.#pieceCount = (this.#isMoved ? 2 : 1) * this.#pieces.length + (merges ? multiMaster.pieces.length : 0)
     this.#sliceCount = summary.parts.length + (this.#merge ? 2 : 1)
   }
 
@@ -175,9 +224,14 @@ export class RecoveryPointReader {
     const isInParts = start.slices <= parts.length
     const bytes = isInParts ? yield* this.#partWindows(start) : 0
     if (this.#merge === undefined) return
-    const { buckets } = this.#options.multiMaster!
+    const { settings, hasMultiMaster } = this.#options
+    const strongKeys = survivingSiblings(settings.buckets, settings.buckets)
+    const filters = {
+      siblingFilter: hasMultiMaster ? strongKeys : noSiblings,
+      moved: this.#isMoved && { moves: this.#moves, strongKeys },
+    }
     const after = Buffer.from((!isInParts && start.after) || '', 'base64')
-    for await (const { window, fraction } of this.#merge.windows(after, survivingSiblings(buckets, buckets))) {
+    for await (const { window, fraction } of this.#merge.windows(after, filters)) {
       const slices = parts.length + (window.last === undefined ? 2 : 1)
       yield this.#windowAt(window, slices, bytes + fraction * this.#merge.bytes, bytes + this.#merge.bytes)
     }
@@ -188,8 +242,11 @@ export class RecoveryPointReader {
     const merge = this.#merge
     if (merge === undefined) return
     const { recoveryPoint, summary, multiMaster } = this.#options
-    const { pieces, changesTo } = multiMaster!
-    await merge.sort(recoveryPoint.base.from, (from) => this.#changesIn(pieces, from, changesTo))
+    await merge.sort(recoveryPoint.base.from, (from) => {
+      const changes = this.#changesIn(multiMaster.pieces, from, multiMaster.changesTo)
+      if (this.#isMoved === undefined) return changes
+      return withMovedChanges(changes, this.#changesIn(this.#pieces, from, recoveryPoint.time), this.#moves)
+    })
     for await (const { records } of this.#read(summary.parts.slice(merge.partsDone, start.slices)))
       await merge.withoutChanged(merge.partsDone, records, this.#siblingFilter)
   }
@@ -207,6 +264,13 @@ export class RecoveryPointReader {
     }
   }
 
+  async *#unmovedChangesAfter(from: number): AsyncGenerator<PieceChanges, undefined> {
+    const isMoved = this.#isMoved
+    const isKept = ({ kind, key }: RecordCursor): boolean => kind === 'deleteRange' || !isMoved!(key)
+    for await (const piece of this.#changesIn(this.#pieces, from, this.#options.recoveryPoint.time))
+      yield isMoved === undefined ? piece : { ...piece, records: splitRecords(piece.records, isKept)[0] }
+  }
+
   #read(
     parts: readonly (BasePart | undefined)[],
   ): AsyncIterable<{ records: Uint8Array; limit?: Uint8Array | undefined }> {
@@ -222,7 +286,7 @@ export class RecoveryPointReader {
     const { recoveryPoint, summary, signal } = this.#options
     const slices = [...summary.parts, undefined]
     const runs = new ChangeRuns(this.#runOptions)
-    await runs.add(this.#changesIn(this.#pieces, await runs.resume(recoveryPoint.base.from), recoveryPoint.time))
+    await runs.add(this.#unmovedChangesAfter(await runs.resume(recoveryPoint.base.from)))
     await using changes = new ChangeRunReader()
     await runs.openReader(changes, Buffer.from(start.after ?? slices[start.slices - 1]?.lastKey ?? '', 'base64'))
     let done = start.slices

@@ -39,13 +39,35 @@ export interface BucketSettings {
 export const multiMasterPrefixes = ({ buckets }: DatabaseSettings): string[] =>
   buckets.filter(({ kind }) => kind === 'multi-master').map(({ prefix }) => prefix)
 
+export const isMoving = ({ moves = [] }: Pick<DatabaseSettings, 'moves'>): boolean =>
+  moves.some(({ endTime }) => endTime === undefined)
+
+/** Returns the moves that had not ended by the hybrid time. */
+export const movesAfter = ({ moves = [] }: Pick<DatabaseSettings, 'moves'>, time: number): Move[] =>
+  moves.filter(({ endTime = Number.POSITIVE_INFINITY }) => endTime > time)
+
+/** Whether the history may have changes of multi-master keys after the hybrid time. */
+export const hasMultiMasterAfter = (settings: DatabaseSettings, time: number): boolean =>
+  multiMasterPrefixes(settings).length + movesAfter(settings, time).length > 0
+
 /**
  * A database's metadata: its catalog (id, index definitions, history and eviction settings) and its bucket settings.
  */
 export interface DatabaseSettings {
   /** The node adds `logins`, so that a runner of any release stores it. Release 0.6.0 and earlier ones do not. */
   readonly catalog: (Catalog & { readonly logins?: Logins }) | undefined
+  /** While keys move, these give them the one of their two buckets that can hold them all. */
   readonly buckets: readonly BucketSettings[]
+  /** The running move and the latest past ones. Absent if there have been none. */
+  readonly moves?: readonly Move[] | undefined
+}
+
+/** A move of keys to another store: docs/internals/backup-formats.md#keys-that-move. */
+export interface Move {
+  /** A prefix of all its keys. */
+  readonly prefix: string
+  /** A hybrid time after all its changes. Absent while it runs. */
+  readonly endTime?: number
 }
 
 export interface BasePart {
@@ -65,9 +87,9 @@ const metadataName = 'repository.json'
 /**
  * Format versions of a backup. With `timelines`, object names may contain timeline ids, which identify the periods
  * between database restarts. With `nestedBuckets`, the settings may satisfy `hasEnclosingBucket`. With
- * `redoRecords`, collections may have those.
+ * `redoRecords`, collections may have those. With `moves`, keys may have changed their store.
  */
-export const formats = { first: 1, timelines: 2, nestedBuckets: 3, redoRecords: 4 } as const
+export const formats = { first: 1, timelines: 2, nestedBuckets: 3, redoRecords: 4, moves: 4 } as const
 
 interface RepositoryMetadata {
   readonly format: number
@@ -145,8 +167,9 @@ export class Repository implements Disposable {
   }
 
   /** Call it before writing an object with these settings. */
-  async raiseFormatFor({ buckets }: DatabaseSettings): Promise<void> {
-    if (hasEnclosingBucket(buckets)) await this.raiseFormat(formats.nestedBuckets)
+  async raiseFormatFor({ buckets, moves }: DatabaseSettings): Promise<void> {
+    if (moves !== undefined) await this.raiseFormat(formats.moves)
+    else if (hasEnclosingBucket(buckets)) await this.raiseFormat(formats.nestedBuckets)
   }
 
   #putMetadata(metadata: RepositoryMetadata): Promise<void> {

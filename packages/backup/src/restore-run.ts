@@ -84,7 +84,8 @@ export interface RestoreOptions extends TargetOptions {
   onProgress?: ((progress: RestoreProgress) => void) | undefined
 }
 
-/** The result of `restore`. It has `multiMasterAt` only if multi-master buckets were restored. */
+/** The result of `restore`. It has `multiMasterAt` only if multi-master buckets were restored, or if changes are missing of
+ * keys that have left one. */
 export interface Restored extends Partial<MultiMasterAge>, RestoredProtections {
   /** The restored point in time. All writes to strong buckets acknowledged up to this time are included. */
   readonly at: Date
@@ -191,9 +192,11 @@ export async function restoreTo(
     throw cannotResume(contents, interrupted, `which was begun ${hasBucketFile ? 'with' : 'without'} --no-buckets`)
   const { base, chain, time } = recoveryPoint
   const hasMultiMaster = omittedBuckets.length === 0 && multiMasterPrefixes(settings).length > 0
+  const moves = settings.moves!
+  const appliesChanges = (hasMultiMaster || moves.length > 0) && multiMaster.pieces.length > 0
   const plan: RestorePlan = {
     databaseId,
-    base: hasMultiMaster && multiMaster.pieces.length > 0 ? `${base.name}+${multiMaster.changesTo}` : base.name,
+    base: appliesChanges ? `${base.name}+${multiMaster.changesTo}` : base.name,
     time,
     timeline: timelineIn(chain, time),
     slices: 0,
@@ -218,20 +221,24 @@ export async function restoreTo(
     pool,
     directory,
     secret: key?.trim() ?? fileEncryption?.keys[0],
-    multiMaster: { ...multiMaster, buckets: settings.buckets },
+    multiMaster,
+    settings,
+    hasMultiMaster,
     signal,
     onProgress,
   }
-  const counts = await writeRecords(destination, plan, {
-    ...reading,
-    multiMaster: hasMultiMaster ? reading.multiMaster : undefined,
-  }).catch(async (error: unknown) => {
+  const counts = await writeRecords(destination, plan, reading).catch(async (error: unknown) => {
     // After a failed restore to a server, delete its temporary sort files, because the restore may never be rerun.
     if (destination.leaders !== undefined && !signal?.aborted) await removeRuns()
     throw error
   })
   const omitsKeys = !hasMultiMaster && multiMasterPrefixes(settings).length > 0
-  if (omitsKeys && !mayOmitAll && !hasLiveKeys(counts) && (await hasLiveRecords(reading))) {
+  if (
+    omitsKeys &&
+    !mayOmitAll &&
+    !hasLiveKeys(counts) &&
+    (await hasLiveRecords({ ...reading, hasMultiMaster: true }))
+  ) {
     await destination.discard?.()
     throw nothingLeft()
   }
@@ -240,11 +247,12 @@ export async function restoreTo(
   await destination.finish(settings, protections)
   const exactTime = exactUpTo(chain.unsure, time)
   const inexactFields = exactTime < time && { inexactUpTo: dateOf(steps, time) }
+  const lacksChanges = moves.some(({ endTime = time }) => multiMaster.changesTo < Math.min(endTime, time))
   const shownMs = at === undefined ? [] : storeTimesOf(steps, at.getTime())
   return {
     at: dateOf(steps, exactTime),
     ...(shownMs.length > 1 && { occurrence: shownMs.at(-1) === lastCompleteMs(time) ? 'later' : 'earlier' }),
-    ...(hasMultiMaster && ageOf(steps, multiMaster)),
+    ...((hasMultiMaster || lacksChanges) && ageOf(steps, multiMaster)),
     ...inexactFields,
     ...counts,
     omittedBuckets,
@@ -311,8 +319,8 @@ async function writeRecords(destination: Destination, plan: RestorePlan, options
         // Measure the batches by their allocated buffers, not by their content. A merge allocates room for all its
         // input records, even if it drops most of them.
         const heldBytes = pendingBatches.reduce((sum, { bytes }) => sum + bytes.buffer.byteLength, 0)
-        if (heldBytes >= destination.batchBytes || progress.done === progress.total)
-          await write(pendingBatches.splice(0))
+        // The keys start again after the last window of the parts.
+        if (heldBytes >= destination.batchBytes || window.last === undefined) await write(pendingBatches.splice(0))
       },
     )
   }

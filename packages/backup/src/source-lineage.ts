@@ -47,7 +47,7 @@ export class SourceLineage {
    * has restarted and begun a new timeline.
    */
   async revalidate(): Promise<DatabaseSettings> {
-    const { catalog, buckets, isCluster = false, clockSteps = [] } = await this.#source.settings()
+    const { catalog, buckets, moves, isCluster = false, clockSteps = [] } = await this.#source.settings()
     const history = catalog?.history
     if (catalog?.id !== this.#catalog.id || history?.timelines?.at(-1)?.id !== this.#timelines.at(-1)?.id)
       throw new RestartRun()
@@ -57,6 +57,7 @@ export class SourceLineage {
     return {
       catalog: { ...catalog, history: history && { ...history, timelines: undefined, ahead: undefined } },
       buckets,
+      moves,
     }
   }
 

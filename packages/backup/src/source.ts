@@ -9,6 +9,7 @@ import {
 } from '@caskade/engine'
 import { inTurns, offsetOf, realRuntime, recordIs, visitRecords, withoutUsers } from '@caskade/engine/internal'
 import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './backup-record-format.js'
+import { codeOf } from './errors.js'
 import { listedFraction } from './listed-fraction.js'
 import type { DatabaseSettings } from './repository.js'
 import { loginsOf } from './users-format.js'
@@ -82,7 +83,8 @@ export interface Source {
   settings(): Promise<DatabaseSettings & { readonly isCluster?: boolean; readonly clockSteps?: ClockSteps }>
   /** Rejects with `CASKADE_FORBIDDEN` if the backup's user may not read users. */
   users(): Promise<readonly CatalogUser[]>
-  dump(after: Uint8Array): Promise<DumpPage>
+  /** With `isOrdered`, multi-master keys are in key order too. */
+  dump(after: Uint8Array, isOrdered?: boolean): Promise<DumpPage>
   /**
    * Estimates the progress, from 0 to 1, of a scan that has reached the key `after`. Multi-master records are not
    * counted. Resolves to `undefined` if the database gives no estimate.
@@ -130,12 +132,17 @@ export function clientSource(client: RawClient, signal: AbortSignal | undefined)
     history: client.history(call),
     clockMs: () => Date.now() + clock.offsetMs,
     async settings() {
-      const settings = JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'SETTINGS', 'NESTED'], call)))
+      const ask = (known: string) => client.rawCommand(['CASKADE.BACKUP', 'SETTINGS', known], call)
+      // Nodes of 0.6.0 do not know MOVES.
+      const reply = await ask('NESTED').catch((error: unknown) =>
+        codeOf(error) === 'CASKADE_UPGRADE_NEEDED' ? ask('MOVES') : Promise.reject(error),
+      )
+      const settings = JSON.parse(String(reply))
       clock.offsetMs = offsetOf(settings.clockSteps ?? [])
       return settings
     },
     users: async () => JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'USERS'], call))),
-    dump: (after) => dump(undefined, [after]),
+    dump: (after, isOrdered) => dump(undefined, isOrdered ? [after, 'ORDERED'] : [after]),
     fractionAt: (after) =>
       client.rawCommand(['CASKADE.DUMP', after, 'FRACTION'], call).then(
         (reply) => Number(String(reply)),

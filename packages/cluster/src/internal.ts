@@ -105,6 +105,7 @@ export {
   type RecordView,
   sharedVersionOf,
   unappliedKeys,
+  writeHistory,
   writeNothing,
 } from './strong/journal/command-view.js'
 export { tokenMs } from './strong/journal/locks.js'

@@ -48,7 +48,7 @@ export {
   withAheadSpan,
 } from './database/history/clock-lead-policy.js'
 export { idInStoreTime, isCursorOf } from './database/history/cursor-format.js'
-export { asMultiMaster, asMultiMasterReset, bytesOfChange } from './database/history/history-format.js'
+export { asMoveReset, asMultiMaster, asMultiMasterReset, bytesOfChange } from './database/history/history-format.js'
 export { encodeKeyScope, scopeOverlaps } from './database/history/key-scope-format.js'
 export { encodeMultiMasterState } from './database/history/multi-master-format.js'
 export { aheadSpanStart } from './database/history/stored-times.js'

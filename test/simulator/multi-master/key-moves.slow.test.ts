@@ -216,12 +216,33 @@ test('siblings that appear during a move stop it until they are merged', async (
   expect(await keysByStore(deployment)).toEqual({ strong: keys })
 })
 
-test('keys on their way to a multi-master bucket cannot become collections', async () => {
+test.each<[Kind, Kind, string]>([
+  ['strong', 'siblings', '{m-z}'],
+  ['siblings', 'strong', '{m-!}'],
+])('from %s to %s, the strong keys take only what both buckets hold', async (from, to, key) => {
+  const deployment = await withBuckets({ '{m': from })
+  await write(deployment, keysUnder('m', 100))
+  await change(deployment, '{m', to)
+  await halfway(deployment)
+  expect(await deployment.command('SADD', key, 'a')).toMatch(/^-WRONGBUCKET A collection needs a strong bucket/)
+  await expect(put(deployment, key, 'x'.repeat(300_000))).rejects.toThrow('Such a long key, value or expiry')
+  expect(await deployment.command('SADD', '{n}', 'a')).toBe(':1\r\n')
+  await ended(deployment)
+  expect(await deployment.command('SADD', key, 'a')).toMatch(to === 'strong' ? /^:1/ : /^-WRONGBUCKET/)
+})
+
+test('no key moves while a long value that was written during the check remains', async () => {
   const deployment = await withBuckets({})
   await write(deployment, keysUnder('m', 100))
-  await change(deployment, '{m', 'lww')
-  expect(await deployment.command('SADD', '{m-z}', 'a')).toMatch(/^-WRONGBUCKET A collection needs a strong bucket/)
-  expect(await deployment.command('SADD', '{n}', 'a')).toBe(':1\r\n')
+  const { bucketSettings, localMember } = deployment.routers[0]!.clusterParts!
+  vi.spyOn(bucketSettings, 'becomeCluster').mockImplementationOnce(async () => {
+    await deployment.routers[0]!.writePerPartition([operationOf('{m-z}', 'x'.repeat(300_000))], {}, nobody, 'replace')
+  })
+  await change(deployment, '{m', 'siblings')
+  await until(deployment, (move) => move!.problem.includes('"{m-z}" has a value above'))
+  expect([localMember.buckets!.move!.keysMoved, localMember.buckets!.copied.all]).toEqual([0, []])
+  await remove(deployment, '{m-z}')
+  await ended(deployment)
 })
 
 test('only one move runs at a time, and it takes no third settings', async () => {
@@ -285,19 +306,28 @@ test.each(directions)('from %s to %s, a stream gets each key as a put, and no de
   const read = (request: object) => deployment.use(({ history }) => history.read({ limit: 1000, ...request }))
   const since = `${Math.floor(deployment.world.nodes[0]!.wallMs) - 1000}`
   await change(deployment, '{m', to)
-  await expect(read({ since })).rejects.toThrow('a backup must wait while the keys of the bucket "{m" are moving')
+  const strongOnly = { database: 0, multiMaster: false }
+  await read({ since, ...strongOnly })
   await ended(deployment)
   await deployment.advance(10_000)
-  const changes: string[] = []
-  for (let cursor = since, isNewest = false; !isNewest;) {
-    const page = await read({ since: cursor, database: 0 })
-    changes.push(...page.changes.map(({ type, key }) => `${type} ${Buffer.from(key)}`))
-    ;[cursor, isNewest] = [cursorOf(page.id, page.end), page.isNewest]
+  async function changesOf(request: object): Promise<string[]> {
+    const changes: string[] = []
+    for (let cursor = since, isNewest = false; !isNewest;) {
+      const page = await read({ since: cursor, ...request })
+      changes.push(...page.changes.map(({ type, key }) => `${type} ${Buffer.from(key)}`))
+      ;[cursor, isNewest] = [cursorOf(page.id, page.end), page.isNewest]
+    }
+    return changes
   }
-  expect([...new Set(changes)].sort()).toEqual(keys.map((key) => `put ${key}`))
-  await expect(read({ since })).rejects.toMatchObject({ code: 'CASKADE_TOO_OLD' })
-  await expect(read({ since, database: 0, multiMaster: false })).rejects.toMatchObject({ code: 'CASKADE_TOO_OLD' })
-  expect((await read({ since, database: 0, multiMaster: false, prefix: Buffer.from('{x') })).changes).toEqual([])
+  const puts = keys.map((key) => `put ${key}`)
+  for (const request of [{ database: 0 }, { multiMaster: true }])
+    expect([...new Set(await changesOf(request))].sort()).toEqual(puts)
+  // A stream of only strong keys has missed that keys have left, or that a failed copy was removed.
+  const strong = await changesOf(strongOnly)
+  expect(strong.splice(to === 'strong' ? keys.length : 0)).toEqual(to === 'siblings' ? [] : ['reset '])
+  expect(strong.sort()).toEqual(to === 'strong' ? puts : [])
+  expect(await changesOf({ ...strongOnly, prefix: Buffer.from('{x') })).toEqual([])
+  expect((await changesOf({})).filter((each) => each === 'reset ')).toEqual([])
 })
 
 test.each(directions)('from %s to %s, every query finds each key once', async (from, to) => {

@@ -26,18 +26,21 @@ const lockStoreOf = (path: string) => join(workDirectoryOf(path), 'lock')
 
 /**
  * Writes a backup to `path`, which must be missing, empty or an unfinished backup. The directory is marked as
- * unfinished until all files are in place. A failure removes the partial backup.
+ * unfinished until all files are in place. A failure removes the partial backup. `amend` may change the checkpoint before
+ * that.
  */
 export async function writeBackup(
   path: string,
   checkpoint: (path: string) => Promise<void>,
   buckets: BucketBlocks | undefined,
   encryption?: EncryptionOptions,
+  amend?: (directory: string) => Promise<void>,
 ): Promise<void> {
   const markerPath = join(path, unfinishedMarker)
-  if (existsSync(markerPath) && (buckets !== undefined || [workDirectoryOf(path), bucketFileOf(path)].some(existsSync)))
+  const isCheckpoint = buckets === undefined && amend === undefined
+  if (existsSync(markerPath) && (!isCheckpoint || [workDirectoryOf(path), bucketFileOf(path)].some(existsSync)))
     await removeFiles(path)
-  if (buckets === undefined) return checkpoint(path)
+  if (isCheckpoint) return checkpoint(path)
   const isNew = (await mkdir(path, { recursive: true, mode: 0o700 })) !== undefined
   const content = firstContentOf(await readdir(path))
   if (content !== undefined) throw new CaskadeError('CASKADE_IO', `${path} is not empty: it contains ${content}`)
@@ -45,10 +48,11 @@ export async function writeBackup(
     await writeFile(markerPath, 'A backup or a restore has not ended. Run it again, or remove this directory.\n')
     await using _ = await openStore(lockStoreOf(path), { memtableBytes: 1 << 20 })
     await syncDirectory(path)
-    await writeBucketFile(path, buckets, encryption)
+    if (buckets !== undefined) await writeBucketFile(path, buckets, encryption)
     // A checkpoint requires an empty directory, so write it to a subdirectory and move its files up.
     const store = join(workDirectoryOf(path), 'store')
     await checkpoint(store)
+    await amend?.(store)
     for (const name of await readdir(store)) await rename(join(store, name), join(path, name))
     await syncDirectory(path)
     await rm(markerPath)

@@ -6,6 +6,7 @@ import { refuseUnfinishedRestore } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import { destroyBackup, unfinishedMarker, writeBackup } from './backup-directory.js'
 import type { ListedBuckets } from './bucket-backup.js'
+import type { ClusterCheckpoint } from './cluster-checkpoint.js'
 import { TargetState } from './target-state.js'
 
 /** A backup name begins with a letter or digit and has no slash, so it is never a path, a hidden file or a flag. */
@@ -40,7 +41,7 @@ export interface Backup {
 export interface BackupsOptions {
   store: Store
   /** The object that writes the checkpoint. Defaults to `store`. */
-  source?: Pick<Store, 'checkpoint'> | undefined
+  source?: Pick<ClusterCheckpoint, 'checkpoint'> | undefined
   target?: TargetState
   /** The store's encryption options. */
   encryption?: EncryptionOptions | undefined
@@ -50,8 +51,8 @@ export interface BackupsOptions {
   clock: () => number
   /** Returns the database's current catalog. Defaults to that of `store`. */
   catalog?: () => Catalog | undefined
-  /** Returns the bucket settings and multi-master records to back up, or `undefined` if there are no buckets. */
-  listBuckets?: (options: AbortOptions) => ListedBuckets | undefined
+  /** Returns the bucket settings and multi-master records to back up. */
+  listBuckets?: (options: AbortOptions) => ListedBuckets
   onMade?: (backup: Backup) => void
 }
 
@@ -67,7 +68,7 @@ export class Backups {
   /** The reported state of the continuous backup, which a separate client process runs. */
   readonly target: TargetState
   readonly #store: Store
-  readonly #source: Pick<Store, 'checkpoint'>
+  readonly #source: Pick<ClusterCheckpoint, 'checkpoint'>
   readonly #clock: () => number
   readonly #encryption: EncryptionOptions | undefined
   readonly #catalog: () => Catalog | undefined
@@ -158,13 +159,7 @@ export class Backups {
     const checkWhole = () => refuseUnfinishedRestore(this.#store.directory, this.#catalog())
     try {
       checkWhole()
-      // Fall back to the data directory's `BUCKETS` file. After a restore, the bucket settings and multi-master records
-      // exist only in that file until a node has loaded it.
-      const buckets: ListedBuckets | undefined =
-        this.#listBuckets?.(options) ?? bucketBlocksIn(this.#store.directory, this.#encryption)
-      const checkpoint = (to: string) =>
-        this.#source.checkpoint(to, options).then(buckets?.checkUnchanged).then(checkWhole)
-      await writeBackup(path, checkpoint, buckets, this.#encryption)
+      await this.#write(path, options, checkWhole)
     } catch (error) {
       this.latestFailed = true
       throw error
@@ -174,6 +169,30 @@ export class Backups {
     this.#writesSaved = writes
     this.completedAt = this.#clock()
     this.lastDurationMs = this.completedAt - startedAt
+  }
+
+  async #write(path: string, options: AbortOptions, checkWhole: () => void): Promise<void> {
+    const { blocks, checkUnchanged, hasMoved, omits, sweep } = this.#listBuckets?.(options) ?? {}
+    // Fall back to the data directory's `BUCKETS` file. After a restore, the bucket settings and multi-master records
+    // exist only in that file until a node has loaded it.
+    const buckets = blocks ?? bucketBlocksIn(this.#store.directory, this.#encryption)
+    const checkpoint = async (to: string): Promise<void> => {
+      await this.#source.checkpoint(to, { ...options, omits })
+      try {
+        checkUnchanged?.()
+        checkWhole()
+      } catch (error) {
+        await destroyBackup(to)
+        throw error
+      }
+    }
+    try {
+      await writeBackup(path, checkpoint, buckets, this.#encryption, sweep)
+    } catch (error) {
+      // A move changes the recorded buckets only near its beginning and its end.
+      if (!hasMoved?.() || options.signal?.aborted) throw error
+      await this.#write(path, options, checkWhole)
+    }
   }
 
   async #requireUnusedName(name: string, path: string): Promise<void> {

@@ -1,18 +1,27 @@
 import { rename, rm } from 'node:fs/promises'
-import { type BucketBlocks, bucketBlocksIn, bucketFileOf, decodeRecords, syncDirectory } from '@caskade/backup/internal'
+import {
+  type BucketBlocks,
+  bucketBlocksIn,
+  bucketFileOf,
+  decodeRecords,
+  encodeRecords,
+  syncDirectory,
+} from '@caskade/backup/internal'
 import { presentMembers } from '@caskade/cluster/internal'
 import type { AbortOptions } from '@caskade/engine'
 import { ConfigError } from '../config/config-error.js'
 import type { NodeConfig } from '../config/node-config.js'
-import { pausedByMoveError, storeLayoutOf } from '../keyspace/bucket-table.js'
-import type { Operation } from '../keyspace/operations.js'
+import { type BucketTable, isMultiMaster, storeLayoutOf } from '../keyspace/bucket-table.js'
+import { rangeUnder } from '../keyspace/keys.js'
+import { type Operation, putOf } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { LogEvent } from '../log/event-log.js'
 import type { BucketSettings } from '../routing/buckets/bucket-schema.js'
 import { restorableSettings } from '../routing/buckets/settings-rules.js'
+import type { EntryPage } from '../routing/multi-master/bucket-listing.js'
 import type { Router } from '../routing/router.js'
-import { bucketPage, bucketSettingsOf, type ListingDeps } from './raw-listing.js'
-import { loadRecords, putOf } from './raw-load.js'
+import { bucketPage, bucketSettingsOf, type ListingDeps, movesOf, siblingRecordsOf } from './raw-listing.js'
+import { loadRecords } from './raw-load.js'
 
 /*
  * Backs up and restores buckets (key prefixes with their own settings). A checkpoint of the main store contains neither
@@ -20,38 +29,60 @@ import { loadRecords, putOf } from './raw-load.js'
  * at startup.
  */
 
-export interface ListedBuckets extends BucketBlocks {
+export interface ListedBuckets {
+  /** The blocks of the `BUCKETS` file, or `undefined` if there are no buckets. */
+  readonly blocks: BucketBlocks | undefined
   /**
    * Throws if keys have changed their store since the listing began. A later checkpoint may then have strong keys that
-   * the listed buckets would hide, and could not be restored with them.
+   * the listed buckets would hide, or lack some.
    */
   readonly checkUnchanged?: () => void
+  /** Whether a move has begun or ended since then, or has changed the buckets that backups record. */
+  readonly hasMoved?: () => boolean
+  /** Set during a move, when the blocks may have keys that are in the strong store. The checkpoint must omit those. */
+  readonly omits?: ((key: Uint8Array) => boolean) | undefined
+  /** See `MemberGaps.sweep`. */
+  readonly sweep?: ((copy: string) => Promise<void>) | undefined
 }
 
-/**
- * Returns the blocks of the `BUCKETS` file, or `undefined` if there are no buckets. The blocks include every write that
- * was acknowledged before the call.
- */
-export function listBuckets(router: Router, { signal }: AbortOptions): ListedBuckets | undefined {
+/** Lists the buckets for a backup. The blocks include every write that was acknowledged before the call. */
+export function listBuckets(router: Router, { signal }: AbortOptions): ListedBuckets {
+  const { localMember } = router
   const buckets = bucketSettingsOf(router)
-  const lastMove = router.clusterParts?.listing.lastMoveOf({})
+  const table = localMember?.buckets
   async function* blocks(): BucketBlocks {
     yield Buffer.from(JSON.stringify(buckets))
+    if (table!.move !== undefined) return yield* blocksInKeyOrder(router, table!.copied, signal)
     for (const { prefix } of buckets.filter(({ kind }) => kind === 'multi-master'))
       yield* blocksOf(router.clusterParts!, Buffer.from(prefix), signal)
   }
-  const layout = storeLayoutOf(router.localMember?.buckets?.stored)
+  const layoutNow = (): string => storeLayoutOf(localMember?.buckets?.copied)
+  function movesNow(): string {
+    const move = localMember?.buckets?.move
+    return JSON.stringify([movesOf(router), move && [move.source?.multiMaster, layoutNow()]])
+  }
+  const [layout, moves] = [layoutNow(), movesNow()]
+  const hasMoved = (): boolean => movesNow() !== moves
   function checkUnchanged(): void {
-    const move = router.localMember?.buckets?.move
-    if (move !== undefined) throw pausedByMoveError('a backup', move)
-    if (
-      storeLayoutOf(router.localMember?.buckets?.stored) !== layout ||
-      router.clusterParts?.listing.lastMoveOf({}) !== lastMove
-    )
+    if (layoutNow() !== layout || hasMoved())
       throw new RequestError('CASKADE_UNAVAILABLE', 'a bucket was created or deleted during the backup: try again')
   }
-  checkUnchanged()
-  return buckets.length === 0 ? undefined : Object.assign(blocks(), { checkUnchanged })
+  const omits = table?.move && ((key: Uint8Array) => table.copied.multiMasterOf(key) !== undefined)
+  return { blocks: buckets.length === 0 ? undefined : blocks(), checkUnchanged, hasMoved, omits }
+}
+
+/** Yields the keys that are multi-master in `table`. In key order, a listing finds each key once while they move. */
+async function* blocksInKeyOrder(router: Router, table: BucketTable, signal: AbortSignal | undefined): BucketBlocks {
+  for (const { gte, lt, bucket } of table.spansIn(rangeUnder(new Uint8Array()))) {
+    if (!isMultiMaster(bucket)) continue
+    const range = { database: 0, gte, lt, keysOnly: false, order: 'key', limit: 5000, bytesMax: 1 << 20 } as const
+    for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined;) {
+      signal?.throwIfAborted()
+      const { entries, last }: EntryPage = await router.list({ ...range, after })
+      if (entries.length > 0) yield encodeRecords(entries.flatMap(siblingRecordsOf))
+      after = last
+    }
+  }
 }
 
 /**

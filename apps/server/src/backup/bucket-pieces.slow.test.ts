@@ -13,7 +13,6 @@ import {
   restore,
   verifyBackup,
 } from '@caskade/backup'
-import { connect } from '@caskade/client'
 import { openStore } from '@caskade/engine'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { startScratchNode } from '../cli/backup/scratch-node.js'
@@ -22,6 +21,7 @@ import { caskade } from '../testing/caskade-process.js'
 import {
   type Clients,
   clientsOf,
+  connectTo,
   contentOf,
   emptyCluster,
   fill,
@@ -34,12 +34,6 @@ import { temporaryDirectory } from '../testing/test-node.js'
 
 const { writeKey, restoreKey: key } = newKeys()
 const pollOptions = { timeout: 60_000, interval: 20 }
-
-async function connectTo({ server }: Clients) {
-  const client = await connect(`caskade://127.0.0.1:${server.resp.port}`)
-  onTestFinished(() => client.close())
-  return client
-}
 
 async function clusterWithBucket(settings: object, options: TestClusterOptions = {}) {
   const cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 60_000 }, ...options })

@@ -37,6 +37,11 @@ const workSuffix = '.copying'
 
 const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
 
+export interface CheckpointOptions extends AbortOptions {
+  /** Tells which records of the strong store to leave out. */
+  readonly omits?: ((key: Uint8Array) => boolean) | undefined
+}
+
 /**
  * Writes a point-in-time checkpoint of all strong partitions of a cluster. `Backups` uses it in place of the local
  * store, which may hold only some partitions.
@@ -58,12 +63,15 @@ export class ClusterCheckpoint {
     localMember.peers.handlers.set('backup-needs-history', () => this.#needsHistory)
   }
 
-  /** Writes a checkpoint to `path`, like `Store.checkpoint`, to which it delegates if this is the only node. */
-  async checkpoint(path: string, options: AbortOptions): Promise<void> {
+  /** Writes a checkpoint to `path`, like `Store.checkpoint`, to which it delegates if this is the only node and nothing is omitted. */
+  async checkpoint(path: string, options: CheckpointOptions): Promise<void> {
     const { store, route } = this.#router
     if (route.epoch === undefined)
       throw new RequestError('CASKADE_UNAVAILABLE', 'this node is joining its cluster: try again, or ask another one')
-    if (route.epoch === 0 || presentMembers(this.#localMember.node.topology!).size === 1) {
+    if (
+      route.epoch === 0 ||
+      (presentMembers(this.#localMember.node.topology!).size === 1 && options.omits === undefined)
+    ) {
       await storeCatalog(this.#router)
       return store.checkpoint(path, options)
     }
@@ -96,7 +104,7 @@ export class ClusterCheckpoint {
     }
   }
 
-  async #checkpointCluster(path: string, options: AbortOptions): Promise<void> {
+  async #checkpointCluster(path: string, options: CheckpointOptions): Promise<void> {
     await removeLeftovers(dirname(path))
     const workDirectory = join(dirname(path), `.${basename(path)}${workSuffix}`)
     try {
@@ -124,8 +132,9 @@ export class ClusterCheckpoint {
    * records reflects all changes read before that page, and all later changes are applied after it. The copy is
    * therefore consistent as of any time at or after the newest scanned version.
    */
-  async #fill(store: Store, { signal }: AbortOptions): Promise<void> {
+  async #fill(store: Store, { signal, omits }: CheckpointOptions): Promise<void> {
     const { history } = this.#router
+    const isStrong = ({ key }: Pick<Entry, 'key'>): boolean => omits?.(key) !== true
     const endOf = ({ id, end }: HistoryPage) => cursorOf(id, end)
     let since = endOf(await history.read({ signal }))
     /** The last key copied, or `undefined` once the scan of the cluster is complete. */
@@ -135,7 +144,7 @@ export class ClusterCheckpoint {
       for (let bytes = 0; bytes < ingestBytes && after !== undefined;) {
         signal?.throwIfAborted()
         const page = await rawPage(this.#router, after, false)
-        for (const entry of page.entries) {
+        for (const entry of page.entries.filter(isStrong)) {
           bytes += entry.key.length + entry.value.length + 100
           records.push(entry)
         }
@@ -156,7 +165,7 @@ export class ClusterCheckpoint {
         const page = await history.read({ since, limit: 10_000, signal })
         // After the scan's last page (`after` is `undefined`), apply changes only up to the commit time `latest`, which
         // is the backup's point in time. Before that, every change can be applied.
-        for (const change of page.changes)
+        for (const change of page.changes.filter((each) => each.type !== 'put' || isStrong(each)))
           if (after !== undefined || change.time <= latest) applyChange(store, change, after)
         await store.backpressure()
         since = endOf(page)

@@ -1,4 +1,4 @@
-import { bytesOfPut, encodeRecords, recordOf, writePut } from '@caskade/backup/internal'
+import { bytesOfPut, type DatabaseSettings, encodeRecords, recordOf, writePut } from '@caskade/backup/internal'
 import {
   conditionalQuorum,
   type ListedPage,
@@ -11,10 +11,11 @@ import { tagIs } from '@caskade/engine/internal'
 import { type BucketTable, comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { rangeUnder } from '../keyspace/keys.js'
 import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
-import { describeBucket } from '../routing/buckets/settings-rules.js'
+import { settingsOf } from '../routing/buckets/settings-rules.js'
 import type { LocalMember } from '../routing/member/local-member.js'
 import type { EntryPage } from '../routing/multi-master/bucket-listing.js'
 import type { BucketPages, ListedKey } from '../routing/multi-master/bucket-pages.js'
+import type { BucketEntry } from '../routing/multi-master/multi-master.js'
 import type { Router } from '../routing/router.js'
 import type { ClusterScans } from '../routing/strong/cluster-scans.js'
 
@@ -36,16 +37,21 @@ function needsMajority(localMember: LocalMember, { replication }: MultiMasterBuc
 
 /**
  * Returns the next batch of records to back up from all databases, including the B-tree pages of collections. Keys keep
- * their database prefixes. Records of strong buckets are in ascending key order.
+ * their database prefixes. Records of strong buckets are in ascending key order, and with the order `key` all are.
  */
-export async function rawPage(router: Router, after: Uint8Array, withMultiMaster: boolean): Promise<EntryPage> {
+export async function rawPage(
+  router: Router,
+  after: Uint8Array,
+  withMultiMaster: boolean,
+  order: 'store' | 'key' = 'store',
+): Promise<EntryPage> {
   const { localMember } = router
   const range = {
     atMajority: localMember?.buckets?.multiMaster.some((bucket) => needsMajority(localMember, bucket)) === true,
     ...(after.length > 0 && { after }),
     keysOnly: false,
     purpose: 'copied' as const,
-    order: 'store' as const,
+    order,
     limit: 5000,
     bytesMax: 1 << 20,
   }
@@ -53,15 +59,12 @@ export async function rawPage(router: Router, after: Uint8Array, withMultiMaster
   return { entries: entries.filter(({ tag }) => tagIs.copied(tag)), last }
 }
 
+export const siblingRecordsOf = (entry: BucketEntry): ReturnType<typeof recordOf>[] =>
+  (entry.siblings ?? [entry]).map((each) => recordOf(each, 'sibling'))
+
 /** Encodes entries in the backup record format, with one record per sibling for multi-master keys. */
 export const encodeEntries = (entries: EntryPage['entries']): Uint8Array =>
-  encodeRecords(
-    entries.flatMap((entry) =>
-      entry.context === undefined
-        ? recordOf(entry)
-        : (entry.siblings ?? [entry]).map((each) => recordOf(each, 'sibling')),
-    ),
-  )
+  encodeRecords(entries.flatMap((entry) => (entry.context === undefined ? recordOf(entry) : siblingRecordsOf(entry))))
 
 /** A page of scan results whose records are encoded in the backup record format. */
 export type DumpPage = Pick<ListedPage, 'records' | 'last'>
@@ -136,12 +139,15 @@ function encodeSiblings(found: readonly ListedKey[]): Uint8Array {
   return encodeRecords(records)
 }
 
+/** Returns the running move and the latest past ones, or `undefined` if there have been none. */
+export function movesOf({ localMember }: Router): DatabaseSettings['moves'] {
+  const { keyMove, pastKeyMoves = [] } = localMember?.node.topology ?? {}
+  const past = pastKeyMoves.map(({ prefix, endTime }) => ({ prefix, endTime }))
+  return keyMove === undefined ? (past.length > 0 ? past : undefined) : [...past, { prefix: keyMove.prefix }]
+}
+
 export const bucketSettingsOf = ({ localMember }: Router): Omit<BucketResponse, 'state'>[] =>
   settingsOfBuckets(localMember?.buckets)
 
-export function settingsOfBuckets(table: BucketTable | undefined): Omit<BucketResponse, 'state'>[] {
-  const buckets = table?.all.filter(({ state }) => state !== 'creating') ?? []
-  return buckets
-    .map((bucket) => describeBucket(bucket))
-    .map(({ state: _, inForce: _inForce, before: _before, warning: _warning, ...settings }) => settings)
-}
+export const settingsOfBuckets = (table: BucketTable | undefined): Omit<BucketResponse, 'state'>[] =>
+  table?.copied.all.map((bucket) => ({ prefix: bucket.prefix, ...settingsOf(bucket) })) ?? []

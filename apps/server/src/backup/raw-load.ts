@@ -11,16 +11,6 @@ const keysPerBatch = 2048
 
 const noRequester: Requester = { session: undefined, context: undefined, setSession() {}, setContext() {} }
 
-export const putOf = (key: Buffer, value: Buffer, tag: number, expiresAt: number): Operation => ({
-  type: 'put',
-  key,
-  value,
-  tag,
-  expiresAt,
-  ttlMs: 0,
-  conditions: [],
-})
-
 /**
  * Writes restored records, whose keys already include any database prefix. Consecutive puts of one multi-master key are
  * its siblings, latest first. They replace the key's existing siblings, so the call is idempotent.

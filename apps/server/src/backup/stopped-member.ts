@@ -1,6 +1,7 @@
 import { presentMembers, readStoredMember } from '@caskade/cluster/internal'
-import type { EncryptionOptions } from '@caskade/engine'
-import { BucketTable } from '../keyspace/bucket-table.js'
+import { type EncryptionOptions, openStore } from '@caskade/engine'
+import { BucketTable, isMultiMaster } from '../keyspace/bucket-table.js'
+import { rangeUnder } from '../keyspace/keys.js'
 import { partitionsHeld } from '../routing/strong/local-replicas.js'
 import { settingsOfBuckets } from './raw-listing.js'
 
@@ -10,6 +11,8 @@ export interface MemberGaps {
   readonly caveats: readonly string[]
   /** The settings that a copy can keep without any multi-master records. */
   readonly strongBuckets: readonly object[]
+  /** Set during a move. Deletes from a copy of the strong store the records that belong to a multi-master bucket. */
+  readonly sweep?: ((copy: string) => Promise<void>) | undefined
 }
 
 /**
@@ -29,6 +32,15 @@ export async function examineMember(directory: string, encryption?: EncryptionOp
   for (const { prefix, multiMaster } of topology.prefixes ?? [])
     if (multiMaster !== '') missingKeys.push(`the multi-master bucket ${prefix || '(default)'} is left out`)
   if (presentMembers(topology).size > 1) caveats.push('the other members may have later writes')
-  const strongBuckets = settingsOfBuckets(new BucketTable(topology)).filter(({ kind }) => kind === 'strong')
-  return { missingKeys, caveats, strongBuckets }
+  const table = new BucketTable(topology)
+  const strongBuckets = settingsOfBuckets(table).filter(({ kind }) => kind === 'strong')
+  return { missingKeys, caveats, strongBuckets, sweep: table.move && ((copy) => sweep(copy, table, encryption)) }
+}
+
+async function sweep(directory: string, table: BucketTable, encryption: EncryptionOptions | undefined): Promise<void> {
+  await using store = await openStore(directory, { encryption })
+  for (const { gte, lt, bucket } of table.spansIn(rangeUnder(Buffer.from(table.move!.prefix))))
+    if (isMultiMaster(bucket))
+      for await (const { key } of store.scan({ gte, ...(lt && { lt }) })) await store.delete(key)
+  await store.flush()
 }

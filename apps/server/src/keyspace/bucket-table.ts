@@ -8,17 +8,18 @@ import {
   parentOf,
   type Topology,
 } from '@caskade/cluster/internal'
-import { compareBytes, databaseKeys } from '@caskade/engine'
+import { compareBytes, databaseKeys, isOfCollection } from '@caskade/engine'
 import { restoreKey } from '@caskade/engine/internal'
 import { hasKeys, intersection, isInRange, type KeyRange, keyName, rangeUnder } from './keys.js'
 import { boundsOfMove, HeldKeys, joined, overlaps } from './moving-keys.js'
+import { misfitReason, siblingsMaxIn } from './record-fit.js'
 import { RequestError } from './request-error.js'
 
 export interface KeyBucket extends Omit<BucketPrefix, 'state'> {
   /** Only an active bucket accepts requests. `closed` is the state of the keys that a move is copying. */
   readonly state: 'creating' | 'active' | 'deleting' | 'closed'
-  /** Set for strong keys that are about to move to this bucket, and must therefore not become collections. */
-  readonly movesTo?: MultiMasterBucket
+  /** Set for strong keys that move to or from this bucket. They take only what it can hold: see `BucketTable.copied`. */
+  readonly mustFit?: MultiMasterBucket
   /** Set for the work of a move, which may use any key of the bucket's store for as long as this is the latest step. */
   readonly moveStep?: number
   /** The prefix as bytes. */
@@ -47,6 +48,8 @@ export interface TableMove extends KeyMove {
   /** The keys that are in the source, and those in the target. Neither includes the keys of nested buckets. */
   readonly leftRanges: readonly KeyRange[]
   readonly movedRanges: readonly KeyRange[]
+  /** The source or the target, whichever is sure to hold all the keys. */
+  readonly holder: KeyBucket | undefined
 }
 
 /**
@@ -77,6 +80,10 @@ export class BucketTable {
    * The table without the buckets that are being created. It says where existing keys are stored, so listings use it.
    */
   readonly stored: BucketTable
+  /**
+   * Like `stored`, but with all moving keys in the move's `holder`. Backups and exports have these buckets.
+   */
+  readonly copied: BucketTable
   readonly #spans: readonly KeySpan[]
   /** For each span, its bucket as a request finds it. */
   readonly #requested: readonly (KeyBucket | undefined)[]
@@ -116,6 +123,11 @@ export class BucketTable {
       created.length === prefixes.length
         ? this
         : new BucketTable({ prefixes: created, buckets, ...(keyMove && { keyMove }) })
+    const omitted = this.move && (this.move.holder === this.move.target ? 'leaving' : 'arriving')
+    this.copied =
+      omitted === undefined
+        ? this.stored
+        : new BucketTable({ prefixes: created.filter(({ state }) => state !== omitted), buckets })
   }
 
   #moveOf(move: KeyMove, before: readonly KeyBucket[], after: readonly KeyBucket[]): TableMove {
@@ -124,17 +136,24 @@ export class BucketTable {
       (buckets) => buckets.find((each) => each.prefix === prefix) ?? parentOf(buckets, prefix),
     )
     const ranges = Object.groupBy(this.#ownSpans(prefix), ({ gte }) => (isLeft(move, keyName(gte)) ? 'left' : 'moved'))
-    return { ...move, source, target, leftRanges: joined(ranges.left ?? []), movedRanges: joined(ranges.moved ?? []) }
+    const placed = {
+      ...move,
+      source,
+      target,
+      leftRanges: joined(ranges.left ?? []),
+      movedRanges: joined(ranges.moved ?? []),
+    }
+    return { ...placed, holder: holdsAllInTarget(placed) ? target : source }
   }
 
   #asRequested({ gte, bucket }: KeySpan): KeyBucket | undefined {
     const { move, held } = this
-    if (!move?.leftRanges.some((range) => isInRange(gte, range))) return bucket
-    const { prefix, target } = move
+    if (!move?.leftRanges.length || !this.isMoving(gte)) return bucket
+    const { prefix, source, target } = move
     const strong = { prefix, bytes: Buffer.from(prefix), multiMaster: '', replication: undefined, ttlMs: 0, since: 0 }
-    const source: KeyBucket = bucket ?? { ...strong, state: 'active' }
-    if (held?.phase === 'closed' && held.has(gte)) return { ...source, state: 'closed' }
-    return isMultiMaster(target) && !isMultiMaster(source) ? { ...source, movesTo: target } : source
+    const own: KeyBucket = bucket ?? { ...strong, state: 'active' }
+    if (held?.phase === 'closed' && held.has(gte)) return { ...own, state: 'closed' }
+    return isMultiMaster(own) ? own : { ...own, mustFit: [source, target].find(isMultiMaster)! }
   }
 
   /** Returns the keys with the prefix, except those of nested buckets. */
@@ -196,6 +215,19 @@ export class BucketTable {
   hasStrongKeysIn(range: KeyRange): boolean {
     return this.spansIn(range).some(({ bucket }) => !isMultiMaster(bucket))
   }
+}
+
+/**
+ * Whether the target of a move, rather than its source, is sure to hold all its keys. While both have some, that is
+ * the one with more siblings, and otherwise the multi-master one.
+ */
+function holdsAllInTarget({ source, target, window, leftRanges, movedRanges }: Omit<TableMove, 'holder'>): boolean {
+  if (leftRanges.length === 0) return true
+  if (movedRanges.length === 0 && window === undefined) return false
+  const [from, to] = [source, target].map((each) =>
+    isMultiMaster(each) ? siblingsMaxIn(each.replication.resolution) : 0,
+  )
+  return to! >= from!
 }
 
 /** Describes which store has which keys, except for how far a move has got. */
@@ -282,8 +314,13 @@ export const needsStrongError = (what: string, bucket: KeyBucket, alternative?: 
 export const bucketChangingError = (bucket: Pick<KeyBucket, 'prefix'>): RequestError =>
   new RequestError('CASKADE_UNAVAILABLE', `the ${bucketLabel(bucket)} is being changed: try again`)
 
-export const pausedByMoveError = (what: string, move: KeyMove): RequestError =>
-  new RequestError(
-    'CASKADE_UNAVAILABLE',
-    `${what} must wait while the keys of the ${bucketLabel(move)} are moving: try again after the move`,
+/** Throws unless a record of a strong key fits into the key's `mustFit`. */
+export function checkFit(bucket: MultiMasterBucket, record: Parameters<typeof misfitReason>[0]): void {
+  if (misfitReason(record, bucket.replication.resolution) === undefined) return
+  throw new RequestError(
+    'CASKADE_WRONG_BUCKET_KIND',
+    `${isOfCollection(record.tag) ? 'A collection' : 'Such a long key, value or expiry'} needs a strong bucket, but the ` +
+      `key is moving to or from the multi-master ${bucketLabel(bucket)}: wait until the move has ended, and if needed ` +
+      strongBucketAdvice,
   )
+}

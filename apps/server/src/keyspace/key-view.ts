@@ -4,13 +4,18 @@ import {
   type BorrowedRecord,
   databasePrefixes,
   type Entry,
-  isOfCollection,
   type RecordLoader,
   valueTag,
   type WriteOptions,
 } from '@caskade/engine'
 import { type Batches, bufferOf, prefetchPrefixed, tagIs } from '@caskade/engine/internal'
-import { type BucketTable, bucketChangingError, type MultiMasterBucket, needsStrongError } from './bucket-table.js'
+import {
+  type BucketTable,
+  bucketChangingError,
+  checkFit,
+  type KeyBucket,
+  type MultiMasterBucket,
+} from './bucket-table.js'
 import { isJson } from './json-scanner.js'
 import { keyName, storedKey } from './keys.js'
 
@@ -110,7 +115,15 @@ class KeyView implements PartitionStore {
     const key = this.database === 0 ? source : storedKey(this.database, source, start, end)
     const keyStart = key === source ? start : 0
     const keyEnd = key === source ? end : key.length
-    const ttlMs = this.#checkBucket(key, keyStart, keyEnd, tag)
+    const bucket = this.#checkBucket(key, keyStart, keyEnd)
+    const ttlMs = bucket?.ttlMs ?? 0
+    if (bucket?.mustFit !== undefined)
+      checkFit(bucket.mustFit, {
+        key: key.subarray(keyStart, keyEnd),
+        value: value.subarray(valueStart, valueEnd),
+        tag,
+        expiresAt,
+      })
     if (this.script !== undefined) this.script.writtenBytes += writeBytes + keyEnd - keyStart + valueEnd - valueStart
     if (this.recorder !== undefined && tagIs.listed(tag)) {
       const isNew = this.recorder.readsBeforePut && this.#isMissing(key, keyStart, keyEnd)
@@ -177,16 +190,12 @@ class KeyView implements PartitionStore {
     store.afterCommit(effect)
   }
 
-  /**
-   * Returns the default TTL of the key's bucket in milliseconds, or 0 for none. Throws if the bucket is multi-master,
-   * or is being changed. `tag` is that of a put.
-   */
-  #checkBucket(source: Uint8Array, start: number, end: number, tag = 0): number {
+  /** Returns the key's bucket, if it has one. Throws if the bucket is multi-master, or is being changed. */
+  #checkBucket(source: Uint8Array, start: number, end: number): KeyBucket | undefined {
     const bucket = this.buckets?.of(source, start, end)
-    if (bucket === undefined) return 0
-    if (bucket.replication !== undefined || bucket.state !== 'active') throw bucketChangingError(bucket)
-    if (bucket.movesTo !== undefined && isOfCollection(tag)) throw needsStrongError('A collection', bucket.movesTo)
-    return bucket.ttlMs
+    if (bucket !== undefined && (bucket.replication !== undefined || bucket.state !== 'active'))
+      throw bucketChangingError(bucket)
+    return bucket
   }
 
   #recordAccess(kind: KeyAccess['kind'], source: Uint8Array, start: number, end: number, expiresAt = 0): void {

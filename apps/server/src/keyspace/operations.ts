@@ -56,6 +56,9 @@ export const withoutValue = <Type extends 'delete' | 'get' | 'check', Key extend
   context?: Uint8Array,
 ) => ({ type, key, value: noValue, tag: 0, expiresAt: 0, ttlMs: 0, conditions, context })
 
+export const putOf = <Bytes extends Uint8Array>(key: Bytes, value: Bytes, tag: number, expiresAt: number) =>
+  ({ type: 'put', key, value, tag, expiresAt, ttlMs: 0, conditions: noConditions }) as const
+
 export const isWrite = ({ type }: RecordOperation): boolean => type === 'put' || type === 'delete'
 
 /** A failed condition: the index of its operation, and the record's actual version. */

@@ -1,3 +1,4 @@
+import { connect } from '@caskade/client'
 import { expect, onTestFinished } from 'vitest'
 import type { Node } from '../node.js'
 import { createTestCluster, type TestClusterOptions } from '../test-cluster/index.js'
@@ -19,6 +20,12 @@ export async function clientsOf(server: Node) {
 }
 
 export type Clients = Awaited<ReturnType<typeof clientsOf>>
+
+export async function connectTo({ server }: Clients) {
+  const client = await connect(`caskade://127.0.0.1:${server.resp.port}`)
+  onTestFinished(() => client.close())
+  return client
+}
 
 /** Starts a node on a restored directory. */
 export async function nodeOn(dataDir: string, config: Parameters<typeof testNode>[0] = {}): Promise<Clients> {

@@ -1,4 +1,5 @@
 import { storedTopology } from '../coordination/topology-exchange.js'
+import { visibleKeys } from '../multi-master/changes/published-state.js'
 import { mergeRecords } from '../multi-master/record/merge-records.js'
 import { visibleSiblings } from '../multi-master/record/read-record.js'
 import { isValidRecord } from '../multi-master/record/record-format.js'
@@ -43,13 +44,19 @@ export async function* readStoredBuckets(
     const topology = readableTopology(store)
     const buckets = new Map(topology?.buckets.map((bucket) => [bucket.number, bucket]))
     const deleted = new Set(topology?.buckets.filter((each) => isDeleted(topology, each)).map(({ number }) => number))
+    // During a move, a key may have a second copy in the store to which it does not belong.
+    const isVisible = topology?.keyMove && visibleKeys(topology)
     const sources = [store.scan({ gt: after, lt: recordKeysEnd }), ...hintScans(store, after)]
     let page: StoredBucketRecord[] = []
     let [visited, bytes] = [0, 0]
     for (const { key: storeKey, values } of groupedByKey(sources)) {
       const stored = storeKey.subarray(prefixBytes)
       const [key, bucket] = [clientKeyOf(stored), bucketOfKey(stored)]
-      if (!deleted.has(bucket) && Buffer.compare(key.subarray(0, prefix.length), prefix) === 0) {
+      if (
+        !deleted.has(bucket) &&
+        isVisible?.(stored) !== false &&
+        Buffer.compare(key.subarray(0, prefix.length), prefix) === 0
+      ) {
         const records = values.filter(isValidRecord)
         if (records.length < values.length)
           store.report(`a record of the key ${JSON.stringify(Buffer.from(key).toString())} is malformed`)

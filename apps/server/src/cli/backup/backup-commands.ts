@@ -116,7 +116,10 @@ async function backUpDirectory(config: Config, request: BackupRequest, err: Comm
       directory: config.optionalText('backup-dir'),
       clock: Date.now,
       encryption,
-      listBuckets: () => (existsSync(bucketFileOf(directory)) ? undefined : bucketBlocksOf(member)),
+      listBuckets: () => ({
+        blocks: existsSync(bucketFileOf(directory)) ? undefined : bucketBlocksOf(member),
+        sweep: member?.sweep,
+      }),
     })
     return await backups.make({ ...request, signal: stopSignal('stopped: nothing was written') })
   } catch (error) {
@@ -205,7 +208,7 @@ export const restore: Command = async (context) => {
   if (!buckets && multiMaster && hasLiveKeys(multiMaster)) throw nothingLeft()
   const expiredRecords = strong.expiredRecords + (buckets ? multiMaster!.expiredRecords : 0)
   const signal = stopSignal('stopped: nothing was written')
-  await writeBackup(to, (path) => store.checkpoint(path, { signal }), buckets, encryption)
+  await writeBackup(to, (path) => store.checkpoint(path, { signal }), buckets, encryption, member?.sweep)
   if (buckets !== allBuckets) warn(err, ['the buckets and any multi-master keys are left out'])
   if (config.text('output') !== 'table')
     out.write(`${JSON.stringify({ from, directory: to, files, bytes, records, expiredRecords })}\n`)

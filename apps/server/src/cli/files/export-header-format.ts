@@ -42,9 +42,10 @@ export const bucketAt = (buckets: readonly ExportedBucket[], prefix: string): Ex
 export const exportedBuckets = (buckets: readonly BucketResponse[]): ExportedBucket[] =>
   buckets
     .filter(({ state }) => state !== 'creating')
-    .map(
-      ({ state: _state, inForce: _inForce, before: _before, warning: _warning, move: _move, ...settings }) => settings,
-    )
+    .flatMap(({ state: _state, inForce: _inForce, before: _before, warning: _warning, move, ...settings }) => {
+      if (move === undefined) return settings
+      return move.copiedAs === undefined ? [] : ({ prefix: settings.prefix, ...move.copiedAs } as ExportedBucket)
+    })
 
 /** Whether a bucket is a default bucket as `--default-bucket` gives it to a new cluster. */
 function isPlainDefault({ prefix, rule = 'lww', ttlSeconds = 0, n = 1, r = 1, w = 1 }: ExportedBucket): boolean {

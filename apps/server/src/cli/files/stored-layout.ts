@@ -15,7 +15,7 @@ export async function memberLayout(
   const topology = (await readStoredMember(join(directory, 'cluster'), encryption).catch(() => undefined))?.topology
   return (
     topology && {
-      buckets: exportedBuckets(new BucketTable(topology).all.map((bucket) => describeBucket(bucket))),
+      buckets: exportedBuckets(new BucketTable(topology).copied.all.map((bucket) => describeBucket(bucket))),
       indexes: indexDefinitionsIn(topology.catalog?.value),
       isRestoring: topology.catalog?.value.loading?.kind === 'restore',
     }

@@ -79,12 +79,17 @@ export const BucketMove = Type.Object(
     from: Kind,
     to: Kind,
     deletesBucket: Type.Boolean({ description: 'Whether the keys move to the enclosing bucket.' }),
+    copiedAs: Type.Optional(BucketSettings),
     keysMoved: Type.Integer(),
     keysTotal: Type.Integer({ description: 'An estimate, because clients go on writing.' }),
     problem: Type.Optional(Type.String({ description: 'Why the move is waiting. It goes on by itself afterwards.' })),
     notes,
   },
-  { title: 'BucketMove' },
+  {
+    title: 'BucketMove',
+    description:
+      '`copiedAs` has the old or new settings that hold all keys, for exports. It is absent if the enclosing bucket does.',
+  },
 )
 export type BucketMove = Static<typeof BucketMove>
 

@@ -10,13 +10,27 @@ export function describeBucket(bucket: KeyBucket, move?: TableMove): BucketRespo
   return move?.prefix === bucket.prefix ? { ...described, state: 'moving', move: describeMove(move) } : described
 }
 
+/** Returns what a copy of the database needs to create the bucket. */
+export function settingsOf(bucket: KeyBucket): Omit<BucketResponse, 'prefix' | 'state'> {
+  const {
+    prefix: _,
+    state: _state,
+    inForce: _inForce,
+    before: _before,
+    warning: _warning,
+    ...settings
+  } = describeSettings(bucket)
+  return settings
+}
+
 export function describeMove(move: TableMove): NonNullable<BucketResponse['move']> {
-  const { prefix, source, target, keysMoved, keysTotal, problem } = move
+  const { prefix, source, target, holder, keysMoved, keysTotal, problem } = move
   const [from, to] = [source?.replication?.resolution, target?.replication?.resolution]
   return {
     from: from === undefined ? 'strong' : 'multi-master',
     to: to === undefined ? 'strong' : 'multi-master',
     deletesBucket: target?.prefix !== prefix,
+    ...(holder?.prefix === prefix && { copiedAs: settingsOf(holder) }),
     keysMoved,
     keysTotal: Math.max(keysTotal, keysMoved),
     ...(problem !== '' && { problem }),

@@ -6,7 +6,7 @@ import type { BucketSettingsWriter } from '../buckets/bucket-settings.js'
 import type { LocalMember } from '../member/local-member.js'
 import type { ClusterEnv } from './cluster-env.js'
 import { MoveFences, type MoveFencesDeps } from './move-fences.js'
-import { storePage } from './ranges/move-subtask.js'
+import { resetStrongStreams, storePage } from './ranges/move-subtask.js'
 import type { MoveAction } from './ranges/range-job-format.js'
 
 export interface KeyMoverDeps extends MoveFencesDeps {
@@ -119,6 +119,11 @@ export class KeyMover {
     const { runtime } = this.#localMember
     const { env, bucketSettings } = this.#deps
     await this.#fence('adopted')
+    if (!isMultiMaster(this.#move.source) && this.#move.movedRanges.length === 0) {
+      // The request was checked while the strong keys still took any record.
+      await bucketSettings.fenceLeaders(this.#move.step)
+      await this.#deps.checkLeft(this.#move)
+    }
     if (this.#move.hasLateCopies) await runtime.sleep(env.jobs.lateDeletionMs)
     await this.#sweep('sweepTarget', this.#move.leftRanges)
     await this.#sweep('sweepSource', this.#move.movedRanges)
@@ -131,6 +136,8 @@ export class KeyMover {
     await this.#sweep('sweepSource', this.#move.movedRanges)
     await this.#take({ step: 'open', problem: '' })
     await this.#sync(this.#move.source)
+    if (isMultiMaster(this.#move.source) !== isMultiMaster(this.#move.target))
+      await resetStrongStreams(env.jobs.deps, this.#move)
     await this.#take({ step: 'end', endTime: await bucketSettings.fenceLeaders(this.#move.step) })
   }
 

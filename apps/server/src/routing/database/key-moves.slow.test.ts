@@ -1,10 +1,7 @@
-import { readdir } from 'node:fs/promises'
-import { type BackupEvent, backup, restore } from '@caskade/backup'
-import { connect } from '@caskade/client'
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { type Clients, emptyCluster, linesOf } from '../../testing/nested-buckets.js'
+import { expect, test, vi } from 'vitest'
+import { type Clients, connectTo, emptyCluster, linesOf } from '../../testing/nested-buckets.js'
 import { redisClient } from '../../testing/redis-client.js'
-import { temporaryDirectory } from '../../testing/test-node.js'
+import { ended, stopBefore } from '../../testing/stopped-moves.js'
 
 const pollOptions = { timeout: 60_000, interval: 20 }
 const keys = Array.from({ length: 400 }, (_, i) => `user:${100 + i}`)
@@ -16,34 +13,6 @@ async function filled(from: 'strong' | 'multi-master' | undefined, nodes = 1): P
   await clients.redis.all(...keys.map((key) => `SET ${key} old`))
   return clients
 }
-
-async function connectTo({ server }: Clients) {
-  const client = await connect(`caskade://127.0.0.1:${server.resp.port}`)
-  onTestFinished(() => client.close())
-  return client
-}
-
-/** Stops the node's move before a step of its second window, until `resume` is called. The first has 256 keys. */
-function stopBefore({ server }: Clients, step: 'hold' | 'switch' | 'end') {
-  const { bucketSettings } = server.clusterParts!
-  const changeTopology = bucketSettings.changeTopology.bind(bucketSettings)
-  const [reached, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-  bucketSettings.changeTopology = async (change) => {
-    if (
-      change.type === 'keyMove' &&
-      change.step === step &&
-      server.clusterParts!.localMember.buckets!.move!.keysMoved > 0
-    ) {
-      reached.resolve()
-      await resumed.promise
-    }
-    return changeTopology(change)
-  }
-  return { reached: reached.promise, resume: resumed.resolve }
-}
-
-const ended = ({ server }: Clients) =>
-  expect.poll(() => server.clusterParts!.localMember.buckets?.move, pollOptions).toBeUndefined()
 
 test('the command checks a standalone node without changing it, moves its keys, and moves them back', async () => {
   const clients = await filled(undefined)
@@ -77,7 +46,7 @@ test.each([
   ['multi-master', 'strong'],
 ] as const)('halfway from %s to %s, clients and operators see one database', async (from, to) => {
   const clients = await filled(from, 3)
-  const { run, attempt, redis, http } = clients
+  const { run, redis, http } = clients
   const stop = stopBefore(clients, 'hold')
   expect(await run(`bucket put user: --kind ${to}`)).toContain('repeat the command with --wait')
   await stop.reached
@@ -96,14 +65,15 @@ test.each([
   const [header, ...lines] = (await run('export -')).trimEnd().split('\n')
   expect(header).not.toContain('keysMoved')
   expect([header!, ...lines].flatMap((line) => JSON.parse(line).key ?? [])).toEqual(keys)
-  expect((await attempt('backup')).err).toContain('a backup must wait while the keys of the bucket "user:" are moving')
+  expect(await redis.all(`SADD ${early}s a`, `SADD ${late}s a`)).toEqual(
+    Array(2).fill(expect.stringMatching(/^-WRONGBUCKET/)),
+  )
   const retry = `CASKADE.WRITE ${to === 'strong' ? early : late} 0 v 0    lane 1 1`
   expect(await redis.last(retry)).toMatch(/^-ERR CASKADE_UNCERTAIN .*its key has moved/)
   expect(await redis.last(retry.replace(/user:\d+/, 'other'))).toMatch(/^:\d+$/)
 
   stop.resume()
   expect(await run(`bucket put user: --kind ${to} --wait`)).toMatch(new RegExp(`\nuser: +${to} +[-3] `))
-  await run('backup')
 })
 
 test('requests for a closed window wait in their order, and others do not', async () => {
@@ -204,51 +174,3 @@ test('an import does not move the keys of its destination', async () => {
   expect((await attempt('import -', await source.run('export -'))).err).toContain('the node has keys with its prefix')
   expect((await http.ask('GET', '/api/v1/buckets')).body.buckets).toEqual([])
 })
-
-test.each([
-  ['strong', 'multi-master'],
-  ['multi-master', 'strong'],
-] as const)(
-  'a continuous backup goes on after a move from %s to %s, and restores no moment of it',
-  async (from, to) => {
-    const clients = await filled(from)
-    const { redis, http } = clients
-    const target = await temporaryDirectory()
-    const events: BackupEvent[] = []
-    const abort = new AbortController()
-    onTestFinished(() => abort.abort())
-    const options = { encryption: false, jobs: 1, pieceEveryMs: 30, signal: abort.signal } as const
-    const running = backup(await connectTo(clients), target, {
-      ...options,
-      onEvent: (event) => void events.push(event),
-    })
-    async function restorableNow(): Promise<Date> {
-      const at = new Date(Date.now() + 1)
-      await expect.poll(() => events.some((each) => each.type === 'restorable' && each.at > at), pollOptions).toBe(true)
-      return at
-    }
-    await restorableNow()
-    const before = await restorableNow()
-    const stop = stopBefore(clients, 'hold')
-    await http.create('user:', { kind: to })
-    await stop.reached
-    await redis.all(`DEL ${early}`, `SET ${late} new`)
-    const during = new Date()
-    stop.resume()
-    await ended(clients)
-    await restorableNow()
-    abort.abort()
-    await running
-    expect(await readdir(`${target}/bases`)).toHaveLength(2)
-
-    async function restored(at?: Date) {
-      const copy = await emptyCluster()
-      await restore(target, await connectTo(copy), { jobs: 1, ...(at && { at }) })
-      const { kind } = (await copy.http.ask('GET', '/api/v1/buckets/user:')).body
-      return [kind, await copy.redis.last(`MGET ${early} ${late}`), await copy.redis.last('DBSIZE')]
-    }
-    expect(await restored(before)).toEqual([from, '*2 old old', ':400'])
-    expect(await restored()).toEqual([to, '*2 $-1 new', ':399'])
-    await expect(restored(during)).rejects.toThrow(/restor/)
-  },
-)

@@ -4,19 +4,11 @@ import {
   type HistoryRequest,
   type HistorySettings,
   type HistoryStatus,
-  positionOf,
   type StoreHistory,
   wallMsOf,
 } from '@caskade/engine'
-import {
-  isMultiMaster,
-  type MultiMasterBucket,
-  needsStrongError,
-  pausedByMoveError,
-} from '../../keyspace/bucket-table.js'
+import { isMultiMaster, type MultiMasterBucket, needsStrongError } from '../../keyspace/bucket-table.js'
 import { rangeUnder } from '../../keyspace/keys.js'
-import { overlaps } from '../../keyspace/moving-keys.js'
-import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 
@@ -88,28 +80,7 @@ export class NodeHistory implements StoreHistory {
     const mayHaveBuckets = database === 0 || (prefix[0] ?? 0) > 0
     const bucket = !multiMaster && mayHaveBuckets ? this.includedBucket(prefix, false) : undefined
     if (bucket !== undefined) throw needsStrongError('a change stream without the option multiMaster', bucket)
-    const page = await this.#env.history.read(request).catch(asRequestError)
-    if (database === undefined || (database === 0 && !multiMaster)) this.#checkMoves(request, page, prefix)
-    return page
-  }
-
-  /**
-   * Throws if a move lies between the reader's position and now. Backups, and streams of only strong keys, follow each
-   * store by itself, and the history does not say that a key has left one.
-   */
-  #checkMoves({ since, database }: HistoryRequest, { id }: HistoryPage, prefix: Uint8Array): void {
-    const { keyMove, pastKeyMoves } = this.#localMember?.node.topology ?? {}
-    const isRead = (move: { prefix: string }): boolean =>
-      overlaps(rangeUnder(prefix), rangeUnder(Buffer.from(move.prefix)))
-    if (keyMove !== undefined && isRead(keyMove))
-      throw pausedByMoveError(database === undefined ? 'a backup' : 'a stream of only strong keys', keyMove)
-    const last = pastKeyMoves?.findLast(isRead)
-    if (last === undefined || since === undefined) return
-    if (positionOf(id, since, this.#env.store.clock.steps).time < last.endTime)
-      throw new RequestError(
-        'CASKADE_TOO_OLD',
-        "keys have moved to another bucket since this cursor: read all records again (since 'snapshot')",
-      )
+    return this.#env.history.read(request).catch(asRequestError)
   }
 
   /**

@@ -1,6 +1,5 @@
 import {
   areSmall,
-  type BucketOptions,
   type ConditionalMint,
   canReplaceAll,
   compareStamps,
@@ -25,6 +24,7 @@ import {
   type MultiMasterBucket,
 } from '../../keyspace/bucket-table.js'
 import type { RecordOperation } from '../../keyspace/operations.js'
+import { valueBytesMaxIn, valuesBytesMax } from '../../keyspace/record-fit.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
 import { RequestClock } from './request-clock.js'
@@ -104,11 +104,6 @@ type Member = Pick<LocalMember, 'node' | 'buckets' | 'timeouts' | 'readBudget'>
 type ResultCallback = (result: KeyResult) => void
 export type SuccessResult = Exclude<KeyResult, ErrorResult>
 
-/**
- * Maximum total size of one key's siblings (concurrent values). The limit is low enough for the record to stay within
- * 64 MiB, even after merging the siblings that several replicas have accepted independently.
- */
-const valuesBytesMax = 4 << 20
 /** A read of one key takes no part of the read budget while its bucket's values are expected to be smaller. */
 const budgetedBytesMin = 32 << 10
 /** `readEach` asks for this many keys at first, and then for four times as many, in case its estimate is too low. */
@@ -431,9 +426,6 @@ export const asPromise = (submit: (done: ResultCallback) => void): Promise<Succe
 
 export const errorOf = ({ code, message }: ErrorResult): RequestError =>
   new RequestError(code === 'CASKADE_CONDITION' ? 'CASKADE_CONDITION_FAILED' : code, message)
-
-export const valueBytesMaxIn = (resolution: BucketOptions['resolution']): number =>
-  resolution.rule === 'lww' ? valuesBytesMax : Math.floor(valuesBytesMax / resolution.siblingsMax)
 
 export function checkValueBytes(bucket: MultiMasterBucket, bytes: number): void {
   const bytesMax = valueBytesMaxIn(bucket.replication.resolution)

@@ -107,6 +107,12 @@ export function writeNothing(store: PartitionStore): void {
   view.deleteHidden(hiddenKind.token, new Uint8Array())
 }
 
+/** Makes these writes, which change no record, the running command's entry. It does nothing while the history is off. */
+export function writeHistory(store: PartitionStore, writes: readonly HistoryWrite[]): void {
+  const view = store as CommandView
+  if (view.hasHistory) view.writeHistory(writes)
+}
+
 /** Leaves the running command's writes so far out of the history. Their index entries stay. */
 export function omitFromHistory(store: PartitionStore): void {
   const view = store as CommandView

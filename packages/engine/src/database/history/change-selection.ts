@@ -88,7 +88,9 @@ export class ChangeSelection {
     if (multiMaster !== undefined && !this.#hasMultiMaster) return false
     const prefix = this.#prefix
     // Only database 0 has buckets.
-    if (type === 'reset') return multiMaster === undefined || (!this.#database && scopeOverlaps(value, prefix))
+    if (type === 'reset' && multiMaster === undefined)
+      return value.length === 0 || (this.#database === 0 && !this.#hasMultiMaster && scopeOverlaps(value, prefix))
+    if (type === 'reset') return !this.#database && scopeOverlaps(value, prefix)
     const hasPrefix = compareSlices(key, 0, Math.min(key.length, prefix.length), prefix, 0, prefix.length) === 0
     if (type !== 'deleteRange')
       return hasPrefix && (this.#database === undefined || databaseOfKey(key) === this.#database)

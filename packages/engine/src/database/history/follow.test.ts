@@ -40,6 +40,12 @@ class LaggingBucket {
     })
   }
 
+  /** Deletes a key that has moved to a strong bucket. */
+  deleteAsStrong(key: string): void {
+    const { multiMaster: _, ...record } = this.stored.get(key)!
+    this.#changes.push({ ...record, type: 'delete', time: ++this.#time, order: 0, last: true })
+  }
+
   readonly read = async (request: HistoryRequest): Promise<HistoryPage> => {
     await this.runtime.sleep(request.waitMs ? 20 : 1)
     const end = endOfTime(this.#time)
@@ -105,6 +111,19 @@ test.each([1, 2, 3, 4, 5, 6])('no key goes back to an older state, in or after a
   const live = (records: Map<string, ListedRecord>) =>
     new Map([...records].flatMap(([key, each]) => (each.multiMaster!.siblings.length > 0 ? [[key, each.version]] : [])))
   expect(live(mirror)).toEqual(live(bucket.stored))
+})
+
+test('a key that becomes strong during a snapshot does not return with its held record', async () => {
+  const bucket = new LaggingBucket()
+  for (let i = 0; i < 10; i++) bucket.write(`key${i}`, noBytes, 0)
+  await bucket.runtime.advance(1)
+  bucket.runtime.after(18, () => bucket.deleteAsStrong('key0'))
+  const types: string[] = []
+  await bucket.follow(true, (event) => {
+    if (event.type !== 'progress' && keyOf(event) === 'key0') types.push(event.type)
+    return event.type === 'progress'
+  })
+  expect(types).toEqual(['delete'])
 })
 
 test('a snapshot holds back a limited size of records', async () => {

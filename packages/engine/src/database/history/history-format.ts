@@ -127,8 +127,10 @@ export const asRange = -2
 export const asMultiMaster = -3
 /** Pseudo tag of a reset that concerns only the readers of multi-master keys. Its value is empty, or a key scope. */
 export const asMultiMasterReset = -4
+/** Pseudo tag of a reset that concerns only the streams of strong keys, because keys have moved. Its value is a key scope. */
+export const asMoveReset = -5
 
-/** The multi-master pseudo tags are stored as a range deletion with a tag, which no range deletion has otherwise. */
+/** The last three pseudo tags are stored as a range deletion with a tag, which no range deletion has otherwise. */
 const flagsOfTag = (tag: number): number =>
   tag >= 0 ? tag << 4 : tag === asDeletion ? flag.delete : flag.range | ((asRange - tag) << 4)
 
@@ -187,8 +189,11 @@ function readWrite(
   const keyEnd = at + (bytes[start + 1]! | (bytes[start + 2]! << 8))
   const key = bytes.subarray(at, keyEnd)
   if (type === 'deleteRange' && flags >> 4 !== 0) {
-    if (asRange - (flags >> 4) === asMultiMasterReset)
-      return { ...resetAt(time, order), value: bytes.subarray(keyEnd, end), multiMaster: noState }
+    const kind = asRange - (flags >> 4)
+    if (kind !== asMultiMaster) {
+      const reset = { ...resetAt(time, order), value: bytes.subarray(keyEnd, end) }
+      return kind === asMoveReset ? reset : { ...reset, multiMaster: noState }
+    }
     const multiMaster = decodeMultiMasterState(bytes, keyEnd, end)
     const [latest] = multiMaster.siblings
     if (latest === undefined)

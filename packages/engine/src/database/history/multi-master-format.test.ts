@@ -92,3 +92,18 @@ test.each([
   selection.add({ changes, end: { time: 100, order: 3 } }, 0)
   expect(selection.changes).toMatchObject(Array(count).fill({ type: 'reset', key: none, value: none }))
 })
+
+test.each([
+  [{ database: 0 }, 1],
+  [{ database: 0, prefix: bytes('6b6b') }, 1],
+  [{ database: 0, prefix: bytes('6c') }, 0],
+  [{ database: 0, multiMaster: true }, 0],
+  [{ database: 1 }, 0],
+  [{}, 0],
+])('the request %j selects the reset of a move %i times, as an ordinary one', (request, count) => {
+  const selection = new ChangeSelection(request, { time: 99, order: 0 })
+  selection.add({ changes: changesOf(bytes('00000000 38 0000 04000000 00 0100 6b')), end: { time: 100, order: 3 } }, 0)
+  expect(selection.changes.map(({ type, value, multiMaster }) => [type, value.length, multiMaster])).toEqual(
+    Array(count).fill(['reset', 0, undefined]),
+  )
+})

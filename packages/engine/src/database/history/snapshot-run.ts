@@ -72,7 +72,8 @@ export class SnapshotRun {
     await this.#untilPublished()
     const unchanged = new Set(this.#held.flat().map(keyText))
     for await (const changes of this.#catchUp()) {
-      for (const change of changes) if (change.multiMaster !== undefined) unchanged.delete(keyText(change))
+      // A strong change counts too, because the key may have moved to a strong bucket.
+      for (const change of changes) unchanged.delete(keyText(change))
       yield changes
     }
     for (const records of this.#held) yield records.filter((record) => unchanged.has(keyText(record)))

@@ -7,12 +7,13 @@ import {
   bucketSettingsOf,
   type DumpPage,
   encodeEntries,
+  movesOf,
   partitionsPage,
   rawPage,
 } from '../../../backup/raw-listing.js'
-import { loadRecords, putOf } from '../../../backup/raw-load.js'
+import { loadRecords } from '../../../backup/raw-load.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import type { Operation } from '../../../keyspace/operations.js'
+import { type Operation, putOf } from '../../../keyspace/operations.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import { BucketSettings } from '../../../routing/buckets/bucket-schema.js'
 import { checkPrefix, restorableSettings } from '../../../routing/buckets/settings-rules.js'
@@ -40,8 +41,9 @@ const timeAt = (args: CommandArguments, at: number) => wholeNumber(args, at, 'a 
 
 async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandArguments): Promise<DumpPage> {
   const { router } = node
-  if (args.count === 2) {
-    const { entries, last } = await rawPage(router, after, true)
+  const isOrdered = args.count === 3 && args.is(2, 'ordered')
+  if (args.count === 2 || isOrdered) {
+    const { entries, last } = await rawPage(router, after, true, isOrdered ? 'key' : 'store')
     return { records: encodeEntries(entries), last }
   }
   const { clusterParts } = router
@@ -52,12 +54,12 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
     return bucketPage(clusterParts, after, copyOf(args, 3), [partition], true)
   }
   throw new RangeError(
-    'syntax error, expected CASKADE.DUMP after-key [FRACTION | PARTITIONS digits | BUCKET prefix partition]. ' +
-      'All but FRACTION need a cluster',
+    'syntax error, expected CASKADE.DUMP after-key [FRACTION | ORDERED | PARTITIONS digits | BUCKET prefix partition]. ' +
+      'PARTITIONS and BUCKET need a cluster',
   )
 }
 
-/** CASKADE.DUMP after [FRACTION | PARTITIONS digits | BUCKET prefix partition] */
+/** CASKADE.DUMP after [FRACTION | ORDERED | PARTITIONS digits | BUCKET prefix partition] */
 export const dump = withFailureReply('caskade.dump', async ({ node }, args) => {
   const after = copyOf(args, 1)
   if (after.length > keyBytesMax) throw new RangeError('invalid start key: pass the last key of the previous page')
@@ -105,10 +107,11 @@ export const load = withFailureReply('caskade.load', async ({ node }, args) => {
   return ok
 })
 
-/** CASKADE.BACKUP SETTINGS [NESTED] | USERS | BUCKET prefix json | REPORT restorable-at proven-at [json] */
+/** CASKADE.BACKUP SETTINGS [NESTED | MOVES] | USERS | BUCKET prefix json | REPORT restorable-at proven-at [json] */
 export const backup = withFailureReply('caskade.backup', async ({ node, user, link }, args) => {
   const is = (word: string, count: number) => args.is(1, word) && args.count === count
-  const knowsNesting = is('settings', 3) && args.is(2, 'nested')
+  const knowsMoves = is('settings', 3) && args.is(2, 'moves')
+  const knowsNesting = knowsMoves || (is('settings', 3) && args.is(2, 'nested'))
   if (is('settings', 2) || knowsNesting) {
     const buckets = bucketSettingsOf(node.router)
     // The backups of earlier releases would skip the strong keys inside a multi-master bucket.
@@ -118,6 +121,13 @@ export const backup = withFailureReply('caskade.backup', async ({ node, user, li
         'this cluster has a multi-master default bucket or nested buckets, which your backup tool does not ' +
           'support: use a release after 0.4.0',
       )
+    const moves = movesOf(node.router)
+    // They would also restore a key that has moved from both of its stores.
+    if (!knowsMoves && moves !== undefined)
+      throw new RequestError(
+        'CASKADE_UPGRADE_NEEDED',
+        'keys of this cluster have moved between buckets, which your backup tool does not support: use a release after 0.6.0',
+      )
     const { catalog } = node.router.env
     const isCluster = node.router.route.epoch !== 0
     const { steps } = node.store.clock
@@ -125,6 +135,7 @@ export const backup = withFailureReply('caskade.backup', async ({ node, user, li
     const text = JSON.stringify({
       catalog: catalog && { ...withoutUsers(catalog), logins },
       buckets,
+      moves,
       isCluster,
       ...(steps.length > 0 && { clockSteps: steps }),
     })
@@ -143,7 +154,7 @@ export const backup = withFailureReply('caskade.backup', async ({ node, user, li
     await node.backups.target.report({ ...health, restorableAt: timeAt(args, 2), provenAt: timeAt(args, 3) })
   } else
     throw new RangeError(
-      'syntax error, expected CASKADE.BACKUP SETTINGS [NESTED] | USERS | BUCKET <prefix> <json> | REPORT ' +
+      'syntax error, expected CASKADE.BACKUP SETTINGS [NESTED | MOVES] | USERS | BUCKET <prefix> <json> | REPORT ' +
         '<restorable-at> <proven-at> [<json>]',
     )
   return ok

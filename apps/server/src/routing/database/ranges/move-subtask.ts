@@ -1,5 +1,12 @@
-import { type KeyResult, omitFromHistory, type PartitionStore, sortedByPartition } from '@caskade/cluster/internal'
-import type { TaskRound } from '@caskade/engine/internal'
+import {
+  type KeyMove,
+  type KeyResult,
+  omitFromHistory,
+  type PartitionStore,
+  sortedByPartition,
+  writeHistory,
+} from '@caskade/cluster/internal'
+import { asMoveReset, encodeKeyScope, type TaskRound } from '@caskade/engine/internal'
 import { isMultiMaster, type KeyBucket, type MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import {
   commandKind,
@@ -11,7 +18,7 @@ import {
 } from '../../../keyspace/forwarded-command-format.js'
 import { type KeyRange, keyName, rangeAfter } from '../../../keyspace/keys.js'
 import { keyOfName, rangeOfNames } from '../../../keyspace/moving-keys.js'
-import { type RecordOperation, runRecordCommand } from '../../../keyspace/operations.js'
+import { putOf, runRecordCommand } from '../../../keyspace/operations.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import { misfitError, misfitOf } from '../../buckets/move-checks.js'
 import type { LocalMember } from '../../member/local-member.js'
@@ -75,6 +82,14 @@ export async function storePage(
   return { keys: entries.map(({ key }) => key), entries, last }
 }
 
+/** Gives the streams of only strong keys a `reset`, because the history does not say that a key has left a store. */
+export async function resetStrongStreams(
+  { partitions }: Pick<SubtaskDeps, 'partitions'>,
+  { step }: KeyMove,
+): Promise<void> {
+  decodeVersions((await partitions.execute(0, encodeMoveWrite(step, new Uint8Array()), true)).reply)
+}
+
 /** Runs a move's command at a leader. It bypasses the checks of buckets, so the leader must be at the same step. */
 export function runMoveWrite(
   { buckets }: Pick<LocalMember, 'buckets'>,
@@ -83,6 +98,11 @@ export function runMoveWrite(
 ): Uint8Array {
   const { step, command } = decodeMoveWrite(bytes)
   if (buckets?.move?.step !== step) return encodeFailure(partitionError('unavailable'))
+  if (command.length === 0) {
+    const value = encodeKeyScope(Buffer.from(buckets.move.prefix), [])
+    writeHistory(store, [{ key: command, value, tag: asMoveReset, version: 0, isDeletion: true }])
+    return runRecordCommand(store, encodeDeletions([]))
+  }
   const reply = runRecordCommand(store, command)
   if (command[0] === commandKind.deletions) omitFromHistory(store)
   return reply
@@ -172,7 +192,7 @@ export class MoveSubtask {
     if (isMultiMaster(target)) await this.#writeEach(target, entries, (entry) => copyOf(target, entry))
     else
       await this.#writeAtLeaders(entries, async (part, execute) => {
-        const command = encodeOperations(part.map(putOf))
+        const command = encodeOperations(part.map(putOfEntry))
         decodeOutcome(await execute(command), command)
       })
     this.#round.done += entries.length
@@ -238,15 +258,7 @@ export class MoveSubtask {
 /** Returns the bucket as the move uses it: with all keys of its store, and without a default TTL. */
 const forMove = (bucket: KeyBucket, moveStep: number): KeyBucket => ({ ...bucket, since: -1, ttlMs: 0, moveStep })
 
-const putOf = ({ key, value, tag, expiresAt }: BucketEntry): RecordOperation => ({
-  type: 'put',
-  key,
-  value,
-  tag,
-  expiresAt,
-  ttlMs: 0,
-  conditions: [],
-})
+const putOfEntry = ({ key, value, tag, expiresAt }: BucketEntry) => putOf(key, value, tag, expiresAt)
 
 const copyOf = (bucket: MultiMasterBucket, entry: BucketEntry): MultiMasterWrite =>
-  replacementIn(bucket, restoredValues((entry.siblings ?? [entry]).map(putOf), 0))
+  replacementIn(bucket, restoredValues((entry.siblings ?? [entry]).map(putOfEntry), 0))

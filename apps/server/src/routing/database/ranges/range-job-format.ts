@@ -104,7 +104,10 @@ export function decodeLeased(bytes: Uint8Array): { id: string; command: Uint8Arr
   return { id: Buffer.from(reader.shortBytes()).toString(), command: reader.bytes(reader.remaining) }
 }
 
-/** Wraps an `operations` or `deletions` command so that it runs only while `step` is the latest of the key move. */
+/**
+ * Wraps an `operations` or `deletions` command so that it runs only while `step` is the latest of the key move. An empty
+ * command resets the streams of only strong keys.
+ */
 export function encodeMoveWrite(step: number, command: Uint8Array): Uint8Array {
   const writer = new ByteWriter(9 + command.length)
   writer.u8(commandKind.moveWrite)
