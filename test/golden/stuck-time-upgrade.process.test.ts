@@ -33,18 +33,23 @@ async function started(name: string) {
   }
   const untilOk = (...args: (string | number)[]) => expect.poll(() => call(...args), pollOptions).toMatch(/^[+:]/)
   const past: FixturePast = JSON.parse(readFileSync(join(directory, 'past.json'), 'utf8'))
+  /** If a leader gives way meanwhile, some keys are postponed twice. */
+  async function expectExpiry(key: string, expiresAt: number) {
+    const lateMs = Number((await call('PEXPIRETIME', key)).slice(1)) - expiresAt
+    expect(nodes.length === 1 ? [0] : [0, nodes[0]!.store.clock.offsetMs], key).toContain(lateMs)
+  }
   async function expectResumed() {
-    expect(await call('PEXPIRETIME', 'hash:small')).toBe(`:${fixtureExpiresAt}\r\n`)
+    for (const key of ['hash:small', 'hash:large']) await expectExpiry(key, fixtureExpiresAt)
     await untilOk('SET', 'lock', 1, 'PX', 100)
     await expect.poll(() => call('EXISTS', 'lock'), pollOptions).toBe(':0\r\n')
     await untilOk('SET', 'streamed', 1)
     expect((await changesUpTo(http.port, past.lastCursor, 'streamed')).map(({ type }) => type)).not.toContain('reset')
   }
-  return { fixture, directory, nodes, clock, past, call, untilOk, expectResumed }
+  return { fixture, directory, nodes, clock, past, call, untilOk, expectExpiry, expectResumed }
 }
 
 test('a cluster of 0.6.0 whose clocks were a day ahead goes on once its upgrade is finished', async () => {
-  const { fixture, directory, nodes, clock, past, call, untilOk, expectResumed } =
+  const { fixture, directory, nodes, clock, past, call, untilOk, expectExpiry, expectResumed } =
     await started('03ca02af-cluster-stopped')
   const api = `http://127.0.0.1:${nodes[0]!.http.port}/api/v1`
   const status = async () => (await fetch(`${api}/cluster`)).text()
@@ -61,6 +66,7 @@ test('a cluster of 0.6.0 whose clocks were a day ahead goes on once its upgrade 
   const answers = async () =>
     (await readCollectionsAndIndexes(fixture, port))
       .slice(0, -1)
+      .filter((each) => !String(each).startsWith('PEXPIRETIME'))
       .map((each) => JSON.stringify(each).replace(/\*4\\r\\n:\d+/g, ''))
   const before = await answers()
 
@@ -69,7 +75,7 @@ test('a cluster of 0.6.0 whose clocks were a day ahead goes on once its upgrade 
     .toBe(200)
   const isResumed = () => nodes.every(({ store, refusal }) => store.clock.offsetMs > 0 && refusal === undefined)
   await expect.poll(isResumed, pollOptions).toBe(true)
-  for (const key of keys) expect(await call('PEXPIRETIME', key), key).toBe(`:${expiresAt}\r\n`)
+  for (const key of keys) await expectExpiry(key, expiresAt)
   expect(await call('EXISTS', 'cart:expired')).toBe(':0\r\n')
   await expectResumed()
   await expect.poll(status, pollOptions).not.toMatch('stands still')

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import type { Catalog } from '@caskade/engine'
+import type { Catalog, CatalogLoading } from '@caskade/engine'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Node } from '../node.js'
@@ -79,14 +79,19 @@ async function stuckCluster(nodes: number, fill?: (node: Node, expiresAt: number
   return { cluster, clock, expiresAt, first, start, isResumed, expectPostponed, expectResumed }
 }
 
-/** Halts a run before or after its `nth` change of the mark, until `release` is called. */
-function haltAtChange(nth: number, when: 'before' | 'after') {
+type Mark = CatalogLoading | undefined
+const cursorOf = (mark: Mark): string | undefined => JSON.parse(mark?.plan ?? '{}').after
+/** Whether the change takes the mark, ends a job or opens the cluster. */
+const isStep = (from: Mark, to: Mark): boolean => to !== from && (to?.id !== from?.id || cursorOf(to) === undefined)
+
+/** Halts a run before or after the `nth` change of the mark that counts, until `release` is called. */
+function haltAtChange(nth: number, when: 'before' | 'after', counts = isStep) {
   const [reached, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const { change } = ClusterEnv.prototype
   let changes = 0
   vi.spyOn(ClusterEnv.prototype, 'change').mockImplementation(async function (this: ClusterEnv, edit) {
     const catalog = this.catalog ?? ({} as Catalog)
-    const halts = edit(catalog).loading !== catalog.loading && ++changes === nth
+    const halts = counts(catalog.loading, edit(catalog).loading) && ++changes === nth
     if (!halts || when === 'after') await change.call(this, edit)
     if (!halts) return
     reached.resolve()
@@ -203,12 +208,9 @@ describe('a run that is killed', () => {
     const limits = { ...subtaskLimits }
     onTestFinished(() => void Object.assign(subtaskLimits, limits))
     Object.assign(subtaskLimits, { keys: 1, batchKeys: 1 })
-    const halt = haltAtChange(3, 'after')
+    const halt = haltAtChange(1, 'after', (_, to) => Boolean(cursorOf(to)))
     await start()
     await halt.reached
-    expect(JSON.parse(cluster.node(1).server.partitions!.node.topology!.catalog!.value.loading!.plan!).after).toMatch(
-      /./,
-    )
     await Promise.all(cluster.nodes.map((node) => cluster.kill(node)))
     await start()
     await expectResumed()

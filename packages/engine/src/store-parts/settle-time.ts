@@ -19,14 +19,16 @@ export async function settleTime(store: Store, onFailure: (reason: string) => vo
   const committedMs = wallMsOf(store.catalog?.latest ?? 0) - reservedLeadMs
   const reachedMs = Math.max(clock.now(), committedMs > wallMsOf(versionMin) ? committedMs : 0)
   const leadMs = Math.ceil(reachedMs - clock.readClock())
-  if (time.isHeld && leadMs > clockStepMinMs)
+  const isStuck = time.isHeld && leadMs > clockStepMinMs
+  if (isStuck)
     try {
       await postponeExpiries(store, leadMs)
     } catch (error) {
       if (!(error instanceof CaskadeError)) throw error
       return onFailure(error.message)
     }
-  time.raise(reachedMs, clock.readClock())
+  const clockMs = clock.readClock()
+  time.raise(isStuck ? clockMs + leadMs : reachedMs, clockMs)
 }
 
 /** Lets a new store, into which records are copied, continue from the time of their source. */

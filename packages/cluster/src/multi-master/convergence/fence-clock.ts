@@ -9,6 +9,7 @@ const speed = 0.5
  *
  * It keeps the hybrid clock above the fences of all members. While the wall clock is right it lags behind, and has no
  * effect. If a fence lies in the future, it replaces the wall clock, so that fences advance and tombstones are purged.
+ * `StoreTime` cannot replace it: a held time takes no offset, and the fences that were set meanwhile may be ahead of it.
  */
 export class FenceClock {
   readonly #clock: HybridClock
