@@ -298,6 +298,38 @@ test.each(ciCases(moves.slice(-2), 1))(
   },
 )
 
+test('a reversed move that no runner has seen keeps its siblings, also if the restore is interrupted', async () => {
+  const from = await filled(await emptyCluster(), 'strong')
+  const target = await temporaryDirectory()
+  await backup(await connectTo(from), target, { key: writeKey, once: true, jobs: 1, partBytes: 4096 })
+  const second = stopBefore(from, 'hold')
+  await from.http.create('user:', kinds.siblings)
+  await second.reached
+  await change(from, 0)
+  const [at, content] = [await moment(from), await contentOf(from)]
+  await merge(from)
+  await from.http.create('user:', kinds.strong)
+  second.resume()
+  await ended(from)
+  await (await startRunner(from, target, { bytesPerSecond: 0.001 })).caughtUp()
+  const directory = await temporaryDirectory()
+  for (let records = 0, isDone = false; !isDone;) {
+    const abort = new AbortController()
+    function onProgress(progress: { records: number }): void {
+      if (progress.records > records) abort.abort()
+      records = Math.max(records, progress.records)
+    }
+    isDone = await restore(target, directory, { key, at, jobs: 1, signal: abort.signal, onProgress }).then(
+      () => true,
+      (error: unknown) => (abort.signal.aborted ? false : Promise.reject(error)),
+    )
+  }
+  const copy = await nodeOn(directory)
+  expect([await kindOf(copy), await contentOf(copy)]).toEqual(['siblings', content])
+  const last = await restored(target, undefined, 'server')
+  expect([await kindOf(last), await contentOf(last)]).toEqual(['strong', await contentOf(from)])
+})
+
 test('a local backup starts again if a move begins while it runs', async () => {
   const from = await filled(await emptyCluster({ nodes: 3, config: { encryption } }), undefined)
   const { checkpoint } = ClusterCheckpoint.prototype

@@ -74,3 +74,43 @@ test('the store layout changes only with a bucket whose keys lie in another stor
   expect(layoutOf('a*', 'ab', 'abc')).toBe(layoutOf('a*', 'ab'))
   expect(new Set([layoutOf(), layoutOf('a*'), layoutOf('a*', 'ab')]).size).toBe(3)
 })
+
+test.each<[string, string, string[], boolean, string]>([
+  ['', 'lww', [''], false, ''],
+  ['', 'lww', [''], true, 'lww'],
+  ['', 'lww', ['m5'], false, 'lww'],
+  ['lww', '', ['m5'], false, 'lww'],
+  ['lww', '', ['n'], false, ''],
+  ['lww', 'two', ['m5'], false, 'two'],
+  ['two', 'lww', ['m5'], false, 'two'],
+  ['two', 'lww', [], true, 'lww'],
+  ['two', 'three', ['m5'], false, 'three'],
+  ['three', 'two', ['m5'], false, 'three'],
+])(
+  'from the store %j to %j, with the bounds %j and a window: %s, copies have %j',
+  (from, to, left, hasWindow, holder) => {
+    const rules = {
+      lww: { rule: 'lww' },
+      two: { rule: 'siblings', siblingsMax: 2 },
+      three: { rule: 'siblings', siblingsMax: 3 },
+    } as const
+    const bucket = { prefix: 'm', ttlMs: 0, since: 1 }
+    const progress = { step: 1, runner: '', hasLateCopies: false, keysMoved: 0, keysTotal: 0, problem: '' }
+    const table = new BucketTable({
+      prefixes: [
+        { ...bucket, multiMaster: from, state: 'leaving' },
+        { ...bucket, multiMaster: to, state: 'arriving' },
+      ],
+      buckets: Object.entries(rules).map(([name, resolution]) => ({ ...replication, name, resolution })),
+      keyMove: { ...progress, prefix: 'm', left, ...(hasWindow && { window: { gte: 'm', lt: 'm1', phase: 'held' } }) },
+    })
+    expect(table.copied.all.map(({ multiMaster }) => multiMaster)).toEqual([holder])
+    // Strong keys are restricted for as long as any key is left.
+    const strongKey = Buffer.from(from === '' ? 'm9' : 'm1')
+    const isRestricted = [from, to].includes('') && table.move!.leftRanges.length > 0
+    expect([table.of(strongKey)!.mustFit?.multiMaster, table.of(Buffer.from('x'))]).toEqual([
+      isRestricted ? 'lww' : undefined,
+      undefined,
+    ])
+  },
+)
