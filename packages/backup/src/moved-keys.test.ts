@@ -63,10 +63,10 @@ test('both kinds of changes are merged by time, however the pieces are cut', asy
   )
   const merged = await Array.fromAsync(withMovedChanges(multiMaster, strong, [{ prefix: 'm' }]))
   const textOf = ({ kind, key, value, time }: BackupRecord): string =>
-    `${time} ${Buffer.from(key)} ${kind === 'put' ? decodeRecords(value).next().value!.kind : kind}`
+    `${time} ${Buffer.from(key)} ${kind === 'put' ? decodeRecords(value).next().value!.kind : `is ${kind}`}`
   expect(merged.map(({ from, to, records }) => [from, to, ...decodeRecords(records).map(textOf)])).toEqual([
-    [1, 10, '2 m1 sibling', '3 m1 put', '5 x sibling', '9 m2 sibling', '10 m1 delete'],
-    [10, 20, '11 a deleteRange', '20 m2 delete'],
+    [1, 10, '2 m1 sibling', '3 m1 put', '5 x sibling', '9 m2 sibling', '10 m1 is delete'],
+    [10, 20, '11 a is deleteRange', '20 m2 is delete'],
     [20, 30, '21 m3 sibling', '30 m3 put'],
   ])
 })
@@ -99,6 +99,10 @@ test.each<
   ['a new rule without siblings', lww, siblings(2), undefined, [published('m1', 5)], lww],
   ['a new rule with siblings', lww, siblings(2), undefined, [published('m1', 5, 2)], siblings(2)],
   ['a reversal that no runner saw', strong, strong, 11, [published('m1', 5, 3), published('m2', 6, 2)], siblings(3)],
+  ['the same without a bucket', undefined, undefined, 11, [published('m1', 4), published('m1', 5, 2)], siblings(2)],
+  ['a first bucket', undefined, lww, undefined, [published('m1', 5)], lww],
+  ['a strong bucket again', strong, { ...strong, ttlSeconds: 1 }, 11, [published('m1', 5)], strong],
+  ['a write after the end', strong, lww, 4, [hash(5)], strong],
   ['two moves that no runner saw', lww, lww, 11, [published('m1', 4), hash(5)], strong],
 ])('the bucket at time 10: %s', async (_, before, after, endTime, puts, expected) => {
   const settingsOf = (bucket: BucketSettings | undefined, moves?: Move[]) => ({
@@ -119,4 +123,18 @@ test('a move that had ended before the earlier settings does not bring later one
     moves: [{ prefix: 'm', endTime: 1 }],
   })
   expect(await bucketsOfMovedKeys(settingsOf(lww), settingsOf({ ...lww, ttlSeconds: 1 }), each(), 10)).toEqual([lww])
+})
+
+test('each key follows its own move and its own bucket', async () => {
+  const [outer, nested, other] = ['', 'm', 'x'].map((prefix) => ({ ...lww, prefix })) as [
+    BucketSettings,
+    BucketSettings,
+    BucketSettings,
+  ]
+  const known = { prefix: 'a', endTime: 1 }
+  const earlier = { catalog: undefined, buckets: [outer, nested], moves: [known] }
+  const moves = [known, { prefix: 'x', endTime: 8 }, { prefix: '', endTime: 11 }]
+  const later = { ...earlier, buckets: [outer, nested, other], moves }
+  const puts = each(published('m1', 5, 2), published('x1', 6, 2))
+  expect(await bucketsOfMovedKeys(earlier, later, puts, 10)).toEqual([outer, siblings(2), other])
 })
