@@ -297,6 +297,30 @@ test.each(directions)('from %s to %s, the copies of a failed step revive no dele
   expect(Object.values(await keysByStore(deployment))).toEqual([keys])
 })
 
+test.each(directions)('from %s to %s, one refused copy fails its window, and no key is lost', async (from, to) => {
+  const deployment = await withBuckets({ '{m': from })
+  const keys = keysUnder('m', 20)
+  await write(deployment, keys)
+  const refusal = { code: 'CASKADE_UNAVAILABLE', message: 'refused' } as const
+  const hasKey = (bytes: Uint8Array): boolean => Buffer.from(bytes).includes(keys[3]!)
+  let refusals = 0
+  const refuses = (bytes: Uint8Array): boolean => hasKey(bytes) && refusals++ === 0
+  for (const { partitions, multiMaster } of deployment.routers.map(({ clusterParts }) => clusterParts!)) {
+    const [execute, submitWrite] = [partitions.execute.bind(partitions), multiMaster.submitWrite.bind(multiMaster)]
+    vi.spyOn(partitions, 'execute').mockImplementation((...args) =>
+      refuses(args[1]) ? Promise.reject(Object.assign(new Error(), refusal)) : execute(...args),
+    )
+    vi.spyOn(multiMaster, 'submitWrite').mockImplementation((...args) =>
+      refuses(args[1]) ? args[4]({ status: 'error', ...refusal }) : submitWrite(...args),
+    )
+  }
+  await change(deployment, '{m', to)
+  await until(deployment, (move) => move!.problem !== '')
+  expect(deployment.world.topology!.keyMove!.keysMoved).toBe(0)
+  await ended(deployment)
+  expect(Object.values(await keysByStore(deployment))).toEqual([keys])
+})
+
 test.each(directions)('from %s to %s, a stream gets each key as a put, and no deletion', async (from, to) => {
   const deployment = await withBuckets({ '{m': from })
   const keys = keysUnder('m', 60)
