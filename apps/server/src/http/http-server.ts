@@ -181,6 +181,8 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     checks.checkOpen(method, routeOf(request))
     if (isStreaming === true) checks.abortIfClosed(routeOf(request), reply.raw)
     if (caller === null || command === undefined) return done()
+    // Finding the further checks may reject the body, which must not hide that the whole route is forbidden.
+    if (aclChecks !== undefined) caller.check(command)
     const required = aclChecks?.(request, options.router) ?? []
     caller.check(command, required)
     if (isAudited === true) caller.audit(`${method} ${routeOf(request)}`)
