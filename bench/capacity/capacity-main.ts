@@ -21,7 +21,7 @@ import {
 } from './capacity-run.js'
 import { traceFlags } from './core-trace.js'
 import { buildStore, dropFromPageCache, residentPercent } from './large-store.js'
-import { highestShare } from './rate-search.js'
+import { highestShare, type Outcome, stolenPercentMax } from './rate-search.js'
 import { requestCosts } from './request-costs.js'
 import {
   firstNodeOf,
@@ -162,14 +162,17 @@ async function searchRate(
 ): Promise<number> {
   const highestPerSec = rateOf(rounds)
   const passed = new Map<number, Record<string, number>>()
-  const passes = async (share: number): Promise<boolean> => {
+  const tryShare = async (share: number): Promise<Outcome> => {
     progress(`${subject} at ${share} of its highest rate`)
     const { hasPassed, figures } = await measure({ perSecond: share * highestPerSec, seconds })
     report({ bench: 'capacity-trial', subject, share, ...figures })
     if (hasPassed) passed.set(share, figures)
-    return hasPassed
+    // A single trial is no search, so its failure stands.
+    return hasPassed ? 'passed' : trials > 1 && figures.stolenPercent! >= stolenPercentMax ? 'spoiled' : 'failed'
   }
-  const share = await highestShare(trials, passes, first)
+  const share =
+    (await highestShare(trials, tryShare, first)) ??
+    refuse(`The host of this virtual machine has taken its cores in ${trials} trials. Measure when it is less busy`)
   const cpuUs = median(withThreadsSpread(rounds, 0).map(cpuUsOfRound))
   const coreShare = rounded((share * highestPerSec * cpuUs) / 1e6)
   if (trials > 0)

@@ -1,19 +1,31 @@
 /** Neighbouring trials differ by at least this factor. */
 const stepMin = 1.07
 
+/** If the host of a virtual machine takes this much of the cores, it alone can delay 1 % of the requests. */
+export const stolenPercentMax = 1
+
+/** `spoiled`: it has failed while the host took `stolenPercentMax` or more. */
+export type Outcome = 'passed' | 'failed' | 'spoiled'
+
 /**
  * Finds the highest share of a rate at which trials pass, or 0. It steps up after a pass and down after a failure, and
  * halves its step at each turn. Unlike a bisection, it recovers from a trial that one stall has spoiled: the result is
- * the passed share that the most trials agree with.
+ * the passed share that the most trials agree with. A spoiled trial is repeated, but after `trials` of them there is no
+ * result.
  */
 export async function highestShare(
   trials: number,
-  passes: (share: number) => Promise<boolean>,
+  tryShare: (share: number) => Promise<Outcome>,
   first = 0.45,
-): Promise<number> {
+): Promise<number | undefined> {
   const tried: { share: number; hasPassed: boolean }[] = []
-  for (let share = first, step = 1.4; tried.length < trials;) {
-    const hasPassed = await passes(share)
+  for (let share = first, step = 1.4, spoiled = 0; tried.length < trials;) {
+    const outcome = await tryShare(share)
+    if (outcome === 'spoiled') {
+      if (++spoiled === trials) return undefined
+      continue
+    }
+    const hasPassed = outcome === 'passed'
     if (hasPassed === !(tried.at(-1)?.hasPassed ?? hasPassed)) step = Math.max(stepMin, Math.sqrt(step))
     tried.push({ share, hasPassed })
     share = Math.min(1, Math.round(1000 * (hasPassed ? share * step : share / step)) / 1000)

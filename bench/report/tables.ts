@@ -215,6 +215,17 @@ export const tables: Record<string, Table[]> = {
     },
     { only: /alone|member|below-10-ms/, subject: 'server', ...tableReads },
   ],
+  'capacity-loads': [
+    {
+      only: /below-10-ms/,
+      subject: 'load',
+      highestPerSec: 'highest rate',
+      opsPerSec: 'per second with p99 below 10 ms',
+      share: 'share of the highest rate',
+      coreShare: 'share of a core',
+    },
+    { only: /request/, subject: 'single HTTP request', cpuUsPerOp: 'CPU time', cpuTimes: 'times a Redis command' },
+  ],
   steady: [
     { ...rate, keys: 'keys', mainUsPerOp: 'main thread' },
     {
@@ -342,4 +353,5 @@ export const details: Record<string, Table[]> = {
     },
     { cause: 'cause', slowPercent: '% of requests above 10 ms' },
   ],
+  'capacity-loads': [{ subject: 'load', cause: 'cause', slowPercent: '% of requests above 10 ms' }],
 }
