@@ -60,9 +60,9 @@ export interface MemberNodeInfo {
   readonly members: readonly MemberSummary[]
   /** Whether the node is active in its cluster and considers a majority of the voters alive. */
   readonly hasMajority: boolean
-  /** Whether every partition has a leader. Absent if unknown. */
+  /** Whether every partition has a leader. Only in replies to nodes outside the cluster. */
   readonly hasLeaders?: boolean
-  /** A rough estimate of the bytes on disk that one more member would receive. Absent if unknown. */
+  /** A rough estimate of the bytes on disk that one more member would receive. Only in such replies. */
   readonly newMemberBytes?: number
   /** The cluster's bootstrap plan, if the node is one of those that bootstrapped it. */
   readonly founding?: FoundingPlan | undefined

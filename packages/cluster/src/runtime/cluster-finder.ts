@@ -74,10 +74,11 @@ export class ClusterFinder {
       listener.onNodeInfo(nodeInfo)
       const own = this.nodeInfo
       if (own.state !== 'member') return own
+      // While one member is dead, all others ask every second. They do not need the figures that cover all partitions.
+      const isMember = nodeInfo.state === 'member' && nodeInfo.clusterId === own.clusterId
       return {
         ...own,
-        hasLeaders: this.#node.hasLeaders(),
-        newMemberBytes: this.#node.newMemberBytes(),
+        ...(!isMember && { hasLeaders: this.#node.hasLeaders(), newMemberBytes: this.#node.newMemberBytes() }),
         ...(own.members.length <= 1 && this.#node.joinObstacle()),
       }
     },
