@@ -14,7 +14,6 @@ import {
   type LatencyTrial,
   measureLatency,
   measureNodeLatency,
-  rehearse,
   untilBacklog,
   untilServed,
   untilWarm,
@@ -247,11 +246,11 @@ async function measureBucketLoads(): Promise<void> {
   )
   const [, second, third] = strong.processes
   const subjectWith = (...peers: NodeProcess[]): Subject => firstNodeOf(strong, bucket.anywhere[0]!.keys, peers)
-  // A trial that fails can end within a second. The long rehearsal keeps one disturbance from spoiling several.
+  // A trial that fails can end within a second. The long lead-in keeps one disturbance from spoiling several.
   const measureAt =
     (subject: Subject): Measure =>
     (trial) =>
-      rehearse(subject, trial, 1 / 2).then(() => measureLatency(subject, trial))
+      measureLatency(subject, { ...trial, leadInSeconds: seconds / 4 })
   const healthy = subjectWith(second!, third!)
   await searchLoads('multi-master', healthy, measureAt(healthy), async () => {
     await third!.stop()

@@ -55,6 +55,8 @@ export async function untilBacklog(subject: NodeSubject): Promise<void> {
 export interface LatencyTrial {
   readonly perSecond: number
   readonly seconds: number
+  /** Lets V8 compile the code for this load, and the connections settle. Default: a twelfth of `seconds`. */
+  readonly leadInSeconds?: number
   /** Single HTTP requests instead of Redis pipelines of 16. */
   readonly isHttp?: boolean
   /** Also finds the causes of slow requests. Otherwise the trial ends as soon as it cannot pass. */
@@ -68,16 +70,13 @@ export interface LatencyResult {
 }
 
 /** An HTTP connection has one request in flight, so there must be enough for all that are due within 10 ms. */
-const shapeOf = ({ perSecond, isHttp = false }: LatencyTrial): LoadShape => ({
+const shapeOf = ({ perSecond, seconds, leadInSeconds = seconds / 12, isHttp = false }: LatencyTrial): LoadShape => ({
   ...(isHttp ? { pipeline: 1, connections: 256 } : { pipeline: 16, connections: 48 }),
   isHttp,
   perSecond,
   stepMs: 0.5,
+  leadInSeconds,
 })
-
-/** Lets V8 compile the code for a trial's load. */
-export const rehearse = (subject: Subject, trial: LatencyTrial, share = 1 / 12): Promise<Round> =>
-  pinned(subject, () => checkedRound(subject, shapeOf(trial), forSeconds(share * trial.seconds)))
 
 /** An open loop. It passes if p99 is below `latencyMsMax`. */
 export function measureLatency(subject: Subject, trial: LatencyTrial): Promise<LatencyResult> {
@@ -87,29 +86,32 @@ export function measureLatency(subject: Subject, trial: LatencyTrial): Promise<L
   const failure = new AbortController()
   // Plain numbers, so that garbage collections do not delay the sender.
   const times: number[] = []
-  let slow = 0
+  let [startMs, count, slow] = [Number.POSITIVE_INFINITY, 0, 0]
   function onAnswer(dueMs: number, sentMs: number, answeredMs: number): void {
+    if (dueMs < startMs) return
+    count++
     if (traces) times.push(dueMs, sentMs, answeredMs)
     if (answeredMs - dueMs > latencyMsMax && ++slow > slowMax) failure.abort()
   }
   return pinned(subject, async () => {
     let round!: Round
     const run = async (): Promise<void> => {
-      round = await checkedRound(subject, { ...shape, onAnswer }, () =>
-        delay(1000 * seconds, 0, failure).catch(() => {}),
-      )
+      round = await checkedRound(subject, { ...shape, onAnswer }, () => {
+        startMs = performance.now()
+        return delay(1000 * seconds, 0, failure).catch(() => {})
+      })
     }
     const delays = delaysOf(traces ? await traceCore(subject.pids[0]!, run) : ((await run()) ?? []))
     const requests = Array.from(
       { length: times.length / 3 },
       (_, i): Request => ({ dueMs: times[3 * i]!, sentMs: times[3 * i + 1]!, answeredMs: times[3 * i + 2]! }),
     )
-    const percentOf = (count: number): number => rounded((100 * count * shape.pipeline) / round.n)
+    const percentOf = (part: number): number => rounded((100 * part) / count)
     return {
       hasPassed: !failure.signal.aborted && round.percentilesUs[1] < 1000 * latencyMsMax,
       figures: {
         ...latencyStats(round),
-        seconds: rounded(round.n / round.opsPerSec, 1),
+        seconds: rounded((count * shape.pipeline) / round.opsPerSec, 1),
         slowPercent: percentOf(slow),
         mainUsPerOp: rounded(round.mainUs),
         ...round.tableReads,
@@ -132,8 +134,6 @@ export async function measureNodeLatency(
   const { node } = subject
   const { perSecond, seconds } = trial
   await run.approachCompaction((recordsPerOp * perSecond * seconds) / 6)
-  // V8 has compiled the write path for the direct writes meanwhile.
-  await rehearse(subject, trial)
   const before = (await node.ask()).details
   const result = await measureLatency(subject, trial)
   const after = (await node.ask()).details

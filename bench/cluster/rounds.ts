@@ -21,6 +21,8 @@ export interface LoadShape {
   readonly perSecond?: number
   /** See `openLoop`. */
   readonly stepMs?: number
+  /** The load runs this long before the round begins. Its latencies do not count, but its operations and CPU time do. */
+  readonly leadInSeconds?: number
   /** Default 0.7. */
   readonly reads?: number
   readonly isTogether?: boolean
@@ -41,7 +43,7 @@ export interface Trial {
 export async function load(
   cluster: MeasuredCluster,
   shape: LoadShape,
-  during: () => Promise<unknown>,
+  during: (clients: readonly LoadClient[]) => Promise<unknown>,
 ): Promise<LoadClient[]> {
   const { pipeline, distribution = 'uniform', perSecond, reads = 0.7, isTogether = false, isHttp = false } = shape
   const targets = shape.isAnywhere ? cluster.anywhere : cluster.leaders
@@ -62,7 +64,7 @@ export async function load(
   // Connecting is no part of the latency.
   if (perSecond !== undefined) await delay(50)
   const end = perSecond === undefined ? closedLoop(clients) : openLoop(clients, perSecond / pipeline, shape.stepMs)
-  await during()
+  await during(clients)
   end()
   await Promise.all(clients.map((client) => client.stop()))
   const failure = clients.find((client) => client.failure !== '')?.failure
@@ -101,14 +103,22 @@ export async function runRound(
   const before = await cluster.usage()
   const machineUse = watchMachine()
   const startMs = performance.now()
-  const clients = await load(cluster, shape, during)
+  let skipped: number[] = []
+  const clients = await load(cluster, shape, async (running) => {
+    if (shape.leadInSeconds !== undefined) {
+      await delay(1000 * shape.leadInSeconds)
+      skipped = running.map(({ lateness }) => lateness.length)
+    }
+    await during()
+  })
   const elapsedMs = performance.now() - startMs
   const machine = machineUse()
   const after = await cluster.usage()
   const readsAfter = readsBefore && (await cluster.readCounts?.())
   const n = sum(clients.map(({ done }) => done))
-  const latencies = Float64Array.from(clients.flatMap((client) => client.latencies)).sort()
-  const lateness = Float64Array.from(clients.flatMap((client) => client.lateness)).sort()
+  const sorted = (field: 'latencies' | 'lateness'): Float64Array =>
+    Float64Array.from(clients.flatMap((client, i) => client[field].slice(skipped[i]))).sort()
+  const [latencies, lateness] = [sorted('latencies'), sorted('lateness')]
   const percentile = (share: number, all = latencies) => Math.round(all[Math.floor(all.length * share)]!)
   const mainUs = (after.mainUs - before.mainUs) / n
   return {
