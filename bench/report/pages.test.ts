@@ -49,6 +49,7 @@ test('each benchmark has a method and tables', () => {
       ...names,
       'bucket-indexes-large',
       'bulk-large',
+      'capacity-loads',
       'cluster-buckets',
       'cluster-conditions',
       'cluster-counters',

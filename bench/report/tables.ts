@@ -225,6 +225,7 @@ export const tables: Record<string, Table[]> = {
       coreShare: 'share of a core',
     },
     { only: /request/, subject: 'single HTTP request', cpuUsPerOp: 'CPU time', cpuTimes: 'times a Redis command' },
+    { subject: 'load', cause: 'cause', slowPercent: '% of requests above 10 ms' },
   ],
   steady: [
     { ...rate, keys: 'keys', mainUsPerOp: 'main thread' },
@@ -353,5 +354,4 @@ export const details: Record<string, Table[]> = {
     },
     { cause: 'cause', slowPercent: '% of requests above 10 ms' },
   ],
-  'capacity-loads': [{ subject: 'load', cause: 'cause', slowPercent: '% of requests above 10 ms' }],
 }
