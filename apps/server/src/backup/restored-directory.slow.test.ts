@@ -110,6 +110,8 @@ test('every restore counts the keys that have expired since, and a node opens th
     expect(await (await nodeOn(directory)).http.keys('')).toEqual(['kept', 'm:kept'])
     const json = await restoreTo(await temporaryDirectory(), '--no-buckets', '-o', 'json')
     expect(JSON.parse(json)).toMatchObject({ expiredRecords: 3 })
+    const whole = await restoreTo(await temporaryDirectory(), '-o', 'json')
+    expect(JSON.parse(whole).records - JSON.parse(json).records).toBe(2)
   }
 })
 

@@ -193,7 +193,7 @@ export const restore: Command = async (context) => {
   refuseUnfinishedRestore(from, store.bareCatalog?.value)
   const member = await examine(from, encryption)
   if (member !== undefined) checkMember(member, config, err)
-  const { errors, files, bytes, records } = await store.verify()
+  const { errors, files, bytes, records: strongRecords } = await store.verify()
   const allBuckets = bucketBlocksIn(from, encryption) ?? bucketBlocksOf(member)
   const buckets = config.boolean('buckets') ? allBuckets : undefined
   if (buckets) errors.push(...(await bucketFileErrors(from, encryption)))
@@ -206,6 +206,7 @@ export const restore: Command = async (context) => {
   // Read omitted buckets only if they matter, so that --no-buckets can rescue the rest from a damaged file.
   const multiMaster = buckets || !hasLiveKeys(strong) ? await countMultiMasterKeys(from, encryption, nowMs) : undefined
   if (!buckets && multiMaster && hasLiveKeys(multiMaster)) throw nothingLeft()
+  const records = strongRecords + (buckets ? multiMaster!.records : 0)
   const expiredRecords = strong.expiredRecords + (buckets ? multiMaster!.expiredRecords : 0)
   const signal = stopSignal('stopped: nothing was written')
   await writeBackup(to, (path) => store.checkpoint(path, { signal }), buckets, encryption, member?.sweep)
