@@ -35,6 +35,7 @@ const scanning: Record<string, readonly string[]> = {
     'cluster/runtime/stored-buckets',
     'server/admin/scrub/replaced-records',
     'server/backup/backup-counts',
+    'server/backup/stopped-member',
   ],
   'another node gets its answer in one turn: a limited number of records, after sorting in steps': [
     'cluster/scrub/record-marks',
