@@ -22,8 +22,8 @@ test('after two clocks of three were ahead, backups go on, with times by the cor
   const runner = new Runner(db, inside('target'), { pieceEveryMs: 100 })
   await runner.reach(1)
   aheadMs = hourMs
-  const during = new Date()
   await Promise.all(keys.map((key) => db.put(key, 1)))
+  const during = new Date()
   aheadMs = 0
   const offsets = () => [...new Set(cluster.nodes.map(({ server }) => server.store.clock.offsetMs))]
   await expect.poll(offsets, pollOptions).toEqual([expect.toSatisfy((ms: number) => ms > 0)])

@@ -57,15 +57,27 @@ export class HistoryTimes {
 
   /**
    * Resolves once the local catalog contains the current timeline (the change history's period since the last restart),
-   * starting a new timeline if necessary. Call it before asking leaders for a closed timestamp.
+   * and the last step back of the clock. It records them if necessary. Call it before asking leaders for a closed timestamp.
    */
   async join(): Promise<void> {
     const history = this.#history
-    if (history === undefined || (this.#isInTimeline && history.timelines !== undefined)) return
-    this.#joining ??= this.#join().finally(() => {
-      this.#joining = undefined
-    })
-    await this.#joining
+    if (history === undefined) return
+    if (!this.#isInTimeline || history.timelines === undefined) {
+      this.#joining ??= this.#join().finally(() => {
+        this.#joining = undefined
+      })
+      await this.#joining
+    }
+    await this.#recordStepBack()
+  }
+
+  async #recordStepBack(): Promise<void> {
+    const history = this.#history
+    const step = history && lastStepBack(history, this.#node.clusterClock?.time.steps ?? [])
+    if (step !== undefined)
+      await this.#change((found) =>
+        withAheadSpan(found, { from: aheadSpanStart(this.#records, found, step.from, this.#jumps), to: step.to }),
+      )
   }
 
   async #join(): Promise<void> {
@@ -107,11 +119,7 @@ export class HistoryTimes {
     const time = history && this.#node.strong?.times.latest
     const { wallMs, monotonicMs } = this.#node.now
     this.#jumps.observe(hybridTimeOf(wallMs))
-    const step = history && lastStepBack(history, this.#node.clusterClock?.time.steps ?? [])
-    if (step !== undefined)
-      await this.#change((found) =>
-        withAheadSpan(found, { from: aheadSpanStart(this.#records, found, step.from, this.#jumps), to: step.to }),
-      )
+    await this.#recordStepBack()
     if (time && isAheadOfClock(time, wallMs) && !coversAheadSpan(history, { from: hybridTimeOf(wallMs), to: time })) {
       const reports = await this.#gather()
       await this.#change((found) => {
