@@ -35,8 +35,6 @@ export interface Checkup {
    * slowly. Absent if the node can never have several partitions.
    */
   partitionNotes?: NodeNotes | undefined
-  /** When rueidis or valkey-go last got the slot map on the Redis port by default, if that was within a week. */
-  rueidisSeenAt?: number | undefined
   directory: string
   isEncrypted?: boolean
   dataBytes: number

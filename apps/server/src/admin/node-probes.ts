@@ -44,7 +44,6 @@ export function nodeProbes(node: ReportedNode): NodeProbes {
       userRisks: resp.users.risks,
       transit: nodeTransitWarnings(node),
       partitionNotes: partitionNotes?.report(),
-      rueidisSeenAt: resp.rueidisSeenAt,
     }),
   }
 }

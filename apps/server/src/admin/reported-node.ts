@@ -34,7 +34,6 @@ export interface ReportedNode {
   readonly connections: ConnectionStats
   readonly resp: RespStats & {
     readonly runId: string
-    readonly rueidisSeenAt: number | undefined
     readonly users: Pick<Users, 'needsLogin' | 'risks'>
     readonly gate: Pick<ClosureGate, 'closure'>
     readonly addresses: ClientAddresses | undefined

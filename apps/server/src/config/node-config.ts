@@ -134,7 +134,7 @@ export interface NodeConfig extends SentinelPortConfig {
   respPort: number
   /**
    * Who gets the slot map on the Redis port: all clients (`on`), none (`off`), or all but the libraries that would
-   * mistake the port for a cluster (`auto`). With several nodes, `auto` still gives it to rueidis and valkey-go.
+   * mistake the port for a cluster (`auto`).
    * @default 'auto'
    */
   respSlotMap?: 'auto' | 'on' | 'off' | undefined

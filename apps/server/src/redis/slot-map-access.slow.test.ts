@@ -4,7 +4,6 @@ import { createTestCluster } from '../test-cluster/index.js'
 import { caskade } from '../testing/caskade-process.js'
 import { redisClient } from '../testing/redis-client.js'
 import { deployments, testNode } from '../testing/test-node.js'
-import { SlotMapAccess } from './slot-map-access.js'
 
 const stackExchange = ['SE.Redis', 'SE.Redis-DC-aspnet', 'NRedisStack(.NET_v10.0.0)']
 const rueidis = ['rueidis', 'rueidis(shop_v1)', 'rueidis-shop', 'valkey', 'valkey(shop_v1)', 'valkey-go']
@@ -20,14 +19,17 @@ const others = [
 ]
 const libraries = [...stackExchange, ...rueidis, ...others]
 const questions = ['CLUSTER SLOTS', 'CLUSTER SHARDS', 'CLUSTER NODES', 'CLUSTER INFO']
-const refusal = '-ERR This instance has cluster support disabled'
+const refusalOf = (name: string) =>
+  '-ERR This instance has cluster support disabled' +
+  (rueidis.includes(name) ? ' on this port: give the client one address, or the cluster client ports of the nodes' : '')
 
 /** Returns the libraries that get the slot map at a port. Each must get all answers or none. */
-async function grantedAt(port: number, names = libraries): Promise<string[]> {
+async function grantedAt(port: number): Promise<string[]> {
   const granted: string[] = []
-  for (const name of names) {
+  for (const name of libraries) {
     const redis = await redisClient({ resp: { port } })
     const [, ...replies] = await redis.all(name ? `CLIENT SETINFO LIB-NAME ${name}` : 'PING', ...questions)
+    const refusal = refusalOf(name)
     const isGranted = replies[0] !== refusal
     expect(replies, name).toEqual(questions.map(() => (isGranted ? expect.stringMatching(/^[^-]/) : refusal)))
     if (isGranted) granted.push(name)
@@ -51,16 +53,11 @@ test('one node is no cluster to the libraries that probe, even after a bucket ha
   expect(await doctor(node, 'programs')).toEqual([])
 })
 
-test('with several nodes rueidis gets the map, which it needs for several addresses, and doctor says so', async () => {
+test('with several nodes, the libraries that probe get the map only on the cluster client port', async () => {
   await using cluster = await createTestCluster({ nodes: 3 })
   const { server } = cluster.node(2)
   expect(await grantedAt(server.clusterClientPort)).toEqual(libraries)
-  expect(await grantedAt(server.resp.port, [...stackExchange, ...others])).toEqual(others)
-  expect(await doctor(cluster.node(1).server, 'programs')).toEqual([])
-  expect(await grantedAt(server.resp.port, rueidis)).toEqual(rueidis)
-  expect(await doctor(cluster.node(1).server, 'programs')).toMatchObject([
-    { level: 'warning', advice: expect.stringMatching(/ForceSingleClient.*--resp-slot-map off/) },
-  ])
+  expect(await grantedAt(server.resp.port)).toEqual(others)
 })
 
 describe.each(deployments)('$where', ({ testNode }) => {
@@ -73,16 +70,4 @@ describe.each(deployments)('$where', ({ testNode }) => {
     expect(await grantedAt(node.clusterClientPort)).toEqual(libraries)
     expect([await doctor(node, 'addresses'), await doctor(node, 'programs')]).toEqual([[], []])
   })
-})
-
-test('removed nodes do not count, and rueidis is forgotten after a week', () => {
-  let now = 1000
-  const access = new SlotMapAccess('auto', () => now)
-  const topologyOf = (...states: string[]) => ({ members: states.map((state, id) => ({ id, state })) }) as never
-  expect([access.grant('rueidis', topologyOf('up', 'removed')), access.rueidisSeenAt]).toEqual([false, undefined])
-  expect(access.grant('rueidis', topologyOf('up', 'joining'))).toBe(true)
-  now += 7 * 24 * 3_600_000 - 1
-  expect(access.rueidisSeenAt).toBe(1000)
-  now++
-  expect(access.rueidisSeenAt).toBeUndefined()
 })

@@ -1,5 +1,3 @@
-import { presentMembers, type Topology } from '@caskade/cluster/internal'
-
 /*
  * Decides who gets the slot map on the Redis port.
  *
@@ -8,38 +6,20 @@ import { presentMembers, type Topology } from '@caskade/cluster/internal'
  * recognized by the `lib-name` that they send first, with any suffix that a framework has added.
  */
 
-/** StackExchange.Redis, whose connections NRedisStack renames. Without a map, it also works with several addresses. */
+/** StackExchange.Redis, whose connections NRedisStack renames. */
 const stackExchange = /^(?:SE\.Redis|NRedisStack)/
-/**
- * rueidis and its fork valkey-go, but not cluster clients such as `valkey-py`. With several addresses, they cannot
- * connect without a map, and a node cannot see how many addresses they have.
- */
+/** rueidis and its fork valkey-go, but not cluster clients such as `valkey-py`. */
 const rueidis = /^(?:rueidis|valkey(?:-go)?(?![-_]?[a-z]))/i
 
-const forgetAfterMs = 7 * 24 * 3_600_000
+/** Clients recognize the refusal by Redis's text. */
+const refusal = 'ERR This instance has cluster support disabled'
 
-export class SlotMapAccess {
-  readonly #setting: 'auto' | 'on' | 'off'
-  readonly #clock: () => number
-  #rueidisSeenAt = Number.NEGATIVE_INFINITY
-
-  /** `setting` is the value of `resp-slot-map`. */
-  constructor(setting: 'auto' | 'on' | 'off', clock: () => number) {
-    this.#setting = setting
-    this.#clock = clock
-  }
-
-  /** When `auto` last gave the map to rueidis or valkey-go, if that was within a week. `caskade doctor` reports it. */
-  get rueidisSeenAt(): number | undefined {
-    return this.#clock() - this.#rueidisSeenAt < forgetAfterMs ? this.#rueidisSeenAt : undefined
-  }
-
-  /** Returns whether a client of the Redis port gets the map. */
-  grant(libraryName: string, topology: Topology | undefined): boolean {
-    if (this.#setting !== 'auto') return this.#setting === 'on'
-    if (!rueidis.test(libraryName)) return !stackExchange.test(libraryName)
-    const hasSeveralNodes = topology !== undefined && presentMembers(topology).size > 1
-    if (hasSeveralNodes) this.#rueidisSeenAt = this.#clock()
-    return hasSeveralNodes
-  }
+/** Returns the error for a client of the Redis port that gets no map. `setting` is the value of `resp-slot-map`. */
+export function slotMapRefusal(setting: 'auto' | 'on' | 'off', libraryName: string): string | undefined {
+  if (setting === 'on') return undefined
+  // With one address, it takes any error that mentions a cluster as a sign of a single server. With several, the error
+  // reaches the program.
+  if (rueidis.test(libraryName))
+    return `${refusal} on this port: give the client one address, or the cluster client ports of the nodes`
+  return setting === 'off' || stackExchange.test(libraryName) ? refusal : undefined
 }

@@ -41,7 +41,6 @@ import { ScriptSession } from '../redis/sessions/script-session.js'
 import type { RespNode } from '../redis/sessions/session.js'
 import { closeForbidden } from '../redis/sessions/session-acl.js'
 import { endRunningCommands } from '../redis/sessions/session-closure.js'
-import { SlotMapAccess } from '../redis/slot-map-access.js'
 import { LatencyEvents } from '../redis/statistics/latency-events.js'
 import { latencyKindOf, ReplyStatistics } from '../redis/statistics/reply-statistics.js'
 import { RespCounters } from '../redis/statistics/resp-counters.js'
@@ -244,7 +243,7 @@ export class RespServer {
       }),
       evict: () => this.#evict(),
       slotMap: (isTls) => currentSlotMap(localMember, this.addresses ?? this.#listenedAddresses(), isTls),
-      slotMapAccess: new SlotMapAccess(options.slotMap ?? 'auto', machineClock),
+      slotMapSetting: options.slotMap ?? 'auto',
       runningCounts: new Map(),
       dbsizeCache: new Map(),
       databaseUses: 1,
@@ -304,10 +303,6 @@ export class RespServer {
 
   get sentinel(): Sentinel {
     return this.#node.sentinel
-  }
-
-  get rueidisSeenAt(): number | undefined {
-    return this.#node.slotMapAccess.rueidisSeenAt
   }
 
   get runId(): string {

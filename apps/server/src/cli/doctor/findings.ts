@@ -81,22 +81,8 @@ export function findingsOf(
         isFixed: checkups.some(({ partitionNotes }) => partitionNotes?.isFixed),
         notes: checkups.flatMap(({ partitionNotes }) => partitionNotes?.notes ?? []),
       }).map(({ text, advice }) => warning(text, advice)),
-      ...slotMapFindings(checkups),
     ],
   }
-}
-
-function* slotMapFindings(checkups: readonly Checkup[]): Generator<Finding> {
-  const times = checkups.flatMap(({ rueidisSeenAt }) => rueidisSeenAt ?? [])
-  if (times.length === 0) return
-  const day = new Date(Math.max(...times)).toISOString().slice(0, 10)
-  yield warning(
-    'A Go client (rueidis or valkey-go) uses the Redis port in cluster mode. In that mode it panics at an ' +
-      'MGET across slots, and its SCAN can miss the keys of other nodes. ' +
-      `Last seen on ${day}.`,
-    'Set ForceSingleClient in that client. Alternatively, point all cluster-mode clients at the cluster ' +
-      'client port, and then start all nodes with --resp-slot-map off.',
-  )
 }
 
 function* clusterFindings({

@@ -85,9 +85,6 @@ export const CheckupResponse = Type.Object(
     partitionNotes: Type.Optional(
       statistics('Usage patterns of clients that a cluster with several partitions would reject or run slowly.'),
     ),
-    rueidisSeenAt: Type.Optional(
-      Type.Number({ description: 'When rueidis or valkey-go last got the slot map, in Unix milliseconds.' }),
-    ),
     directory: text('The data directory.'),
     isEncrypted: optionalFlag('Whether the data directory is encrypted.'),
     dataBytes: integer('The disk space that the store uses.'),

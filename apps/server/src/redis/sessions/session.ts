@@ -23,7 +23,6 @@ import type { ScanCursors } from '../scan-cursors.js'
 import type { Scripts } from '../scripts/scripts.js'
 import { hasUnknownPartitions } from '../scripts/undeclared-keys.js'
 import type { Sentinel } from '../sentinel/sentinel.js'
-import type { SlotMapAccess } from '../slot-map-access.js'
 import type { ReplyStatistics } from '../statistics/reply-statistics.js'
 import type { SlowLog } from '../statistics/slow-log.js'
 import type { ClientTracking } from '../tracking/client-tracking.js'
@@ -68,7 +67,8 @@ export interface RespNode extends CommandHost, ClientMemory {
   now: number
   /** Returns the cluster's slot map, with the TLS ports or the plain ports. */
   slotMap(isTls: boolean): SlotMap
-  readonly slotMapAccess: SlotMapAccess
+  /** The value of `resp-slot-map`. */
+  readonly slotMapSetting: 'auto' | 'on' | 'off'
   /** The DBSIZE count in progress for each database, and the sessions that wait for it. */
   readonly runningCounts: Map<number, { readonly keys: Promise<number>; readonly requesters: Session[] }>
 }

@@ -1,3 +1,4 @@
+import { slotMapRefusal } from '../../slot-map-access.js'
 import { partitionOfSlot } from '@caskade/cluster'
 import { slotCount, slotOfKey } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
@@ -61,14 +62,14 @@ const slotMapSubcommand = (name: string, summary: string, write: WriteSlotMap): 
   run: (session, _, out) => write(out, session.node.slotMap(session.isTls), session),
 })
 
-/** Wraps a reply that tells a client that it has reached a cluster. Clients recognize the refusal by Redis's text. */
+/** Wraps a reply that tells a client that it has reached a cluster. */
 const ifGranted =
   (write: WriteSlotMap): WriteSlotMap =>
   (out, map, session) => {
     const { isClusterClient, libraryName, node } = session
-    if (isClusterClient || node.slotMapAccess.grant(libraryName, node.localMember?.node.topology))
-      write(out, map, session)
-    else out.error('ERR This instance has cluster support disabled')
+    const refusal = isClusterClient ? undefined : slotMapRefusal(node.slotMapSetting, libraryName)
+    if (refusal === undefined) write(out, map, session)
+    else out.error(refusal)
   }
 
 const searchSpec = {
