@@ -1,6 +1,16 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import { medianBy, medianRatio, option, rounded, startBench, sum, temporaryDirectory } from '../runner/index.js'
+import {
+  medianBy,
+  medianRatio,
+  option,
+  ratiosOf,
+  rounded,
+  spreadPercent,
+  startBench,
+  sum,
+  temporaryDirectory,
+} from '../runner/index.js'
 import { type BucketKind, type CaskadeCluster, startCaskadeCluster, withHotKey } from './caskade-cluster.js'
 import { valueBytes } from './cluster-load.js'
 import { counterTrials } from './counter-trials.js'
@@ -86,8 +96,9 @@ function reportRound({ bench, subject }: Trial, round: Round): void {
 function reportRatio(bench: string, bestPeer: string, ours: readonly Round[], others: readonly Round[]): void {
   const ratio = medianRatio(ours, others, ({ opsPerSec }) => opsPerSec)
   const times = medianRatio(ours, others, cpuUsOfRound)
+  const spread = spreadPercent(ratiosOf(ours, others, cpuUsOfRound))
   const ofCpu = { cpuRatio: rounded(1 / times, 3), cpuTimes: rounded(times) }
-  report({ bench, subject: 'caskade', bestPeer, ratio: rounded(ratio, 3), ...ofCpu })
+  report({ bench, subject: 'caskade', bestPeer, ratio: rounded(ratio, 3), ...ofCpu, spreadPercent: spread })
 }
 
 /** The processor time of a trial, by what it was used for. It runs again, so that profiles do not change its figures. */

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { inTurns, rounded, sum, type TableReads, tableReadsBetween } from '../runner/index.js'
+import { inTurns, rounded, spreadsToFirst, sum, type TableReads, tableReadsBetween } from '../runner/index.js'
 import { chooseFrom, closedLoop, type Distribution, type Load, type LoadClient, openLoop } from './cluster-load.js'
 import { type MachineUse, watchMachine } from './machine-use.js'
 import type { MeasuredCluster } from './measured-cluster.js'
@@ -165,8 +165,10 @@ export async function runTrials(
   seconds: number,
 ): Promise<Map<Trial, Round[]>> {
   for (const { subject, shape } of trials) await load(subject.cluster, shape, forSeconds(seconds / 3))
-  const found = await inTurns(trials, { rounds }, ({ subject, shape }) =>
-    runRound(subject.cluster, shape, forSeconds(seconds)),
+  const found = await inTurns(
+    trials,
+    { rounds, spreadsOf: spreadsToFirst(({ mainUs }: Round) => mainUs) },
+    ({ subject, shape }) => runRound(subject.cluster, shape, forSeconds(seconds)),
   )
   return new Map(trials.map((trial, i) => [trial, withThreadsSpread(found[i]!, trial.subject.threadsUsPerWrite)]))
 }

@@ -2,7 +2,16 @@ import { type CaskadeCluster, startCaskadeCluster, withBucket } from '../cluster
 import { valueBytes } from '../cluster/cluster-load.js'
 import type { MeasuredCluster } from '../cluster/measured-cluster.js'
 import { cpuUsOfRound, forSeconds, type LoadShape, load, type Round, runRound } from '../cluster/rounds.js'
-import { inTurns, medianBy, medianRatio, option, rounded, startBench } from '../runner/index.js'
+import {
+  inTurns,
+  medianBy,
+  medianRatio,
+  option,
+  ratiosOf,
+  rounded,
+  spreadPercent,
+  startBench,
+} from '../runner/index.js'
 import { isWebdisMissing, startBareHttp, startWebdis } from './peers.js'
 
 const serverTexts = {
@@ -90,16 +99,21 @@ for (const row of [...rows, ...rows]) {
   await load(clusterOf(row), shapeOf(row), forSeconds(share * options.warmUp))
 }
 
+const indexOf = (name: string): number => rows.findIndex((row) => row.name === name)
+const compared = comparisons.filter(([own, other]) => indexOf(own) >= 0 && indexOf(other) >= 0)
+const spreadsOf = (all: Round[][]): number[] =>
+  compared.map(([own, other]) => spreadPercent(ratiosOf(all[indexOf(own)]!, all[indexOf(other)]!, cpuUsOfRound)))
+
 progress('measuring')
-const found = await inTurns(rows, { rounds, alternates: true }, async (row) => {
+const found = await inTurns(rows, { rounds, alternates: true, spreadsOf }, async (row) => {
   const round = await runRound(clusterOf(row), shapeOf(row), forSeconds(seconds))
   if (round.absent > 0) throw new Error(`${row.name}: ${round.absent} reads have found no value`)
   return round
 })
-const roundsOf = (name: string): Round[] | undefined => found[rows.findIndex((row) => row.name === name)]
+const roundsOf = (name: string): Round[] => found[indexOf(name)]!
 
 for (const { name, servers, requests } of rows) {
-  const round = medianBy(roundsOf(name)!, cpuUsOfRound)
+  const round = medianBy(roundsOf(name), cpuUsOfRound)
   report({
     bench: name,
     subject: isPeer(servers) ? servers : 'caskade',
@@ -113,14 +127,14 @@ for (const { name, servers, requests } of rows) {
   })
 }
 
-for (const [bench, bestPeer, budget] of comparisons) {
+const spreads = spreadsOf(found)
+for (const [i, [bench, bestPeer, budget]] of compared.entries()) {
   const [ours, others] = [roundsOf(bench), roundsOf(bestPeer)]
-  if (ours === undefined || others === undefined) continue
   const { servers, requests } = rows.find(({ name }) => name === bestPeer)!
   const where = bench.startsWith(servers) ? '' : `, ${servers}`
   const baseline = isPeer(servers) ? serverTexts[servers] : requestKinds[requests].text + where
   const times = medianRatio(ours, others, cpuUsOfRound)
-  const ratios = { cpuTimes: rounded(times), ratio: rounded(1 / times, 3) }
+  const ratios = { cpuTimes: rounded(times), ratio: rounded(1 / times, 3), spreadPercent: spreads[i] }
   report({ bench, subject: 'caskade', bestPeer, baseline, ...ratios, ...(budget !== undefined && { budget }) })
 }
 

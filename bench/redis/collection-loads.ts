@@ -1,5 +1,5 @@
 import { RespClient } from '@caskade/loadgen/testing'
-import { mean, medianBy, medianRatio, rounded } from '../runner/index.js'
+import { inTurns, mean, medianBy, medianRatio, ratiosOf, rounded, spreadPercent } from '../runner/index.js'
 import type { BenchmarkResult } from './benchmark-csv.js'
 import { addKeys, addMembers } from './filling.js'
 import { clients, type Runs, redisBenchmark, requestsPerSecond, valueBytes } from './redis-benchmark.js'
@@ -65,6 +65,8 @@ async function measure(
   return { n, ...result, cpuUsPerOp: rounded(((await subject.cpuUs()) - before) / n) }
 }
 
+const geometricMean = (numbers: readonly number[]): number => Math.exp(mean(numbers.map(Math.log)))
+
 /** The rows of `bench redis --collections` for so many servers of each kind. */
 export async function compareCollections(
   nodes: number,
@@ -84,12 +86,17 @@ export async function compareCollections(
   const rateOf = ({ opsPerSec }: Measurement): number => opsPerSec
   for (const depth of pipelines) {
     progress(`${caskade.name}: pipeline ${depth}`)
-    const runs = loads.map((load) => ({ load, theirs: [] as Measurement[], ours: [] as Measurement[] }))
-    for (let i = 0; i < repetitions; i++)
-      for (const { load, theirs, ours } of runs) {
-        theirs.push(await measure(redis, load, depth, seconds))
-        ours.push(await measure(caskade, load, depth, seconds))
-      }
+    const trials = loads.flatMap((load) => [redis, caskade].map((subject) => ({ load, subject })))
+    const runsOf = (found: Measurement[][]) =>
+      loads.map((load, i) => ({ load, theirs: found[2 * i]!, ours: found[2 * i + 1]! }))
+    /** Of the geometric mean of each turn. */
+    const spreadOf = (found: Measurement[][]): number => {
+      const byLoad = runsOf(found).map(({ theirs, ours }) => ratiosOf(ours, theirs, rateOf))
+      return spreadPercent(byLoad[0]!.map((_, turn) => geometricMean(byLoad.map((ratios) => ratios[turn]!))))
+    }
+    const turns = { rounds: repetitions, spreadsOf: (all: Measurement[][]) => [spreadOf(all)] }
+    const found = await inTurns(trials, turns, ({ load, subject }) => measure(subject, load, depth, seconds))
+    const runs = runsOf(found)
     const ratios = runs.map(({ theirs, ours }) => 1 / medianRatio(theirs, ours, rateOf))
     for (const [i, { load, theirs, ours }] of runs.entries()) {
       const bench = `redis-${load[0]}-p${depth}`
@@ -102,7 +109,8 @@ export async function compareCollections(
     rows.push({
       bench: `redis-geometric-mean-p${depth}`,
       ...compared,
-      ratio: rounded(Math.exp(mean(ratios.map(Math.log))), 3),
+      ratio: rounded(geometricMean(ratios), 3),
+      spreadPercent: spreadOf(found),
     })
   }
   return rows

@@ -1,5 +1,5 @@
 import { Queue, Worker } from 'bullmq'
-import { inTurns, median, medianRatio, option, rounded, startBench } from '../runner/index.js'
+import { inTurns, median, medianRatio, option, rounded, spreadsToFirst, startBench } from '../runner/index.js'
 import { caskadeSubject, redisSubject, type Subject, tag } from './subjects.js'
 
 const { options, report, save } = startBench('jobs', {
@@ -40,17 +40,22 @@ async function round(server: Subject): Promise<Round> {
   return result
 }
 
+const spreadsOf = spreadsToFirst(({ jobsPerSecond }: Round) => jobsPerSecond)
+
 for (const count of nodes) {
   await using redis = await redisSubject(1)
   await using caskade = await caskadeSubject(count)
   const subjects = [redis, caskade]
-  const found = await inTurns(subjects, { rounds, warmUps: 1 }, (subject) => subject.awake(() => round(subject)))
+  const found = await inTurns(subjects, { rounds, warmUps: 1, spreadsOf }, (subject) =>
+    subject.awake(() => round(subject)),
+  )
   for (const [i, own] of found.entries())
     report({
       subject: subjects[i]!.name,
       jobsPerSecond: Math.round(median(own.map(({ jobsPerSecond }) => jobsPerSecond))),
       cpuUs: Math.round(median(own.map(({ cpuUs }) => cpuUs))),
       ratio: rounded(medianRatio(own, found[0]!, ({ jobsPerSecond }) => jobsPerSecond)),
+      ...(i > 0 && { spreadPercent: spreadsOf(found)[i] }),
     })
 }
 save({ jobs, rounds, concurrency, keep })

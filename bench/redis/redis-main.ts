@@ -25,6 +25,6 @@ const { stdout: redisVersion } = await promisify(execFile)('redis-server', ['--v
 const settings = {
   redis: `${redisVersion.trim()}; appendonly yes, appendfsync everysec, no RDB snapshots`,
   caskade: 'defaults (durability interval)',
-  load: `${clients} clients, ${valueBytes}-byte values, ${size}, median of ${repetitions} runs`,
+  load: `${clients} clients, ${valueBytes}-byte values, ${size}, median of at least ${repetitions} runs`,
 }
 save(settings, collections && 'collections')

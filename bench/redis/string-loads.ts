@@ -1,10 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import {
+  inTurns,
+  median,
   medianBy,
-  medianRatio,
   type ReadCounts,
+  ratiosOf,
   readCountsAt,
   rounded,
+  spreadPercent,
   type TableReads,
   tableReadsBetween,
 } from '../runner/index.js'
@@ -100,19 +103,28 @@ export async function compareStrings(runs: Runs, progress: (text: string) => voi
   const { repetitions, pipelines } = runs
   const rows: object[] = []
   const all: Measurement[] = []
-  for (let repetition = 1; repetition <= repetitions; repetition++) {
-    progress(`repetition ${repetition} of ${repetitions}`)
-    all.push(...(await measure(repetition % 2 === 1 ? ['redis', 'caskade'] : ['caskade', 'redis'], runs)))
-  }
-
   const of = (bench: string, subject: Subject) => all.filter((each) => each.bench === bench && each.subject === subject)
+  const benches = (): string[] => [...new Set(all.map((each) => each.bench))]
+  const timesOf = (bench: string): number[] =>
+    ratiosOf(of(bench, 'redis'), of(bench, 'caskade'), ({ opsPerSec }) => opsPerSec)
+  const order: Subject[] = ['caskade', 'redis']
+  await inTurns(
+    [order],
+    { rounds: repetitions, spreadsOf: () => benches().map(timesOf).map(spreadPercent) },
+    async () => {
+      progress(`repetition ${starts.redis.length + 1}`)
+      all.push(...(await measure(order.reverse(), runs)))
+    },
+  )
+
   /** The run with the median throughput, or the slower of two. Its other figures are not mixed with those of other runs. */
   const medianRun = (bench: string, subject: Subject) => medianBy(of(bench, subject), ({ opsPerSec }) => -opsPerSec)
   const compared = { subject: 'caskade', bestPeer: 'redis' }
 
-  for (const bench of new Set(all.map((each) => each.bench))) {
-    const ratio = 1 / medianRatio(of(bench, 'redis'), of(bench, 'caskade'), ({ opsPerSec }) => opsPerSec)
-    rows.push(medianRun(bench, 'redis'), medianRun(bench, 'caskade'), { bench, ...compared, ratio: rounded(ratio, 3) })
+  for (const bench of benches()) {
+    const times = timesOf(bench)
+    const ratio = { ratio: rounded(1 / median(times), 3), spreadPercent: spreadPercent(times) }
+    rows.push(medianRun(bench, 'redis'), medianRun(bench, 'caskade'), { bench, ...compared, ...ratio })
   }
   // How many times as long as a SET the script takes.
   for (const depth of pipelines) {
@@ -123,8 +135,9 @@ export async function compareStrings(runs: Runs, progress: (text: string) => voi
   for (const [bench, figure] of Object.entries(startFigures)) {
     const medianOf = (subject: Subject) => medianBy(starts[subject], (start) => -start[figure]!)[figure]!
     for (const subject of ['redis', 'caskade'] as const)
-      rows.push({ bench, subject, n: repetitions, [figure]: medianOf(subject) })
-    rows.push({ bench, ...compared, ratio: rounded(medianOf('redis') / medianOf('caskade'), 3) })
+      rows.push({ bench, subject, n: starts[subject].length, [figure]: medianOf(subject) })
+    const spread = spreadPercent(ratiosOf(starts.redis, starts.caskade, (start) => start[figure]!))
+    rows.push({ bench, ...compared, ratio: rounded(medianOf('redis') / medianOf('caskade'), 3), spreadPercent: spread })
   }
   return rows
 }

@@ -87,6 +87,10 @@ test('ratios of costs are inverted, and headlines follow their rows', () => {
     withFigures(text, { [name]: { ...results.redis!, lines } })
   const tls = { subject: 'port', pipeline: 1, plainUs: 500, tlsUs: 2000, ratio: 4 }
   expect(shown(page, 'tls', tls)).toContain('| port | 1 | 500 µs | 2 ms | **0.25** |')
+  const jobs = { subject: 'caskade', jobsPerSecond: 5, cpuUs: 7, ratio: 0.5, spreadPercent: 8 }
+  expect(shown(page, 'jobs', jobs)).toContain(
+    '| ratio | spread |\n| --- | --- | --- | --- | --- |\n| caskade | 5 | 7 µs | **0.50** | 8 % |',
+  )
   const crc = { bench: 'crc 140 bytes', bestPeer: 'crc-32', ratio: 2 }
   expect(shown(design, 'micro', crc)).toContain('for each call, and takes **2.0 ×** for a log frame')
   const rows = ['redis', 'caskade'].map((subject, i) => ({

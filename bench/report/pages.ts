@@ -21,6 +21,7 @@ const ratioText = (ratio: number): string => (ratio < 10 ? ratio.toPrecision(2) 
 function cellOf(field: string, value: unknown): string {
   if (typeof value !== 'number') return String(value).replace(/-p(\d+)(.*)/, '$2, pipeline $1')
   if (/^(ratio|cpuRatio|1\/)/.test(field)) return `**${ratioText(value)}**`
+  if (field === 'spreadPercent') return `${value} %`
   if (field.includes('Us')) return value < 1000 ? `${digits(value)} µs` : `${digits(value / 1000)} ms`
   if (field.includes('Bytes')) return value < 1e5 ? `${Math.round(value)} bytes` : `${digits(value / 2 ** 20)} MiB`
   return digits(value) + (field.includes('Ms') ? ' ms' : field.includes('Seconds') ? ' s' : '')
@@ -37,7 +38,6 @@ const markdownOf = ([head, ...rows]: string[][]): string =>
 
 /** The headings and the rows, or nothing if no line has all fields. */
 function tableOf({ only = /./, ...columns }: Table, lines: Row[], name: string): string[][][] {
-  const fields = Object.keys(columns)
   const find = (bench: unknown, subject: unknown) => lines.find((row) => row.bench === bench && row.subject === subject)
   const short = (bench: unknown) => String(bench).replace(new RegExp(`^${name.split('-')[0]}-`), '')
   const rows = lines
@@ -49,9 +49,14 @@ function tableOf({ only = /./, ...columns }: Table, lines: Row[], name: string):
       own: find(row.bench, row.subject),
       peer: find(row.bench, row.bestPeer),
     }))
-    .filter((row) => fields.every((field) => fieldOf(row, field) !== undefined))
-    .map((row) => fields.map((field) => cellOf(field, fieldOf(row, field))))
-  return rows.length === 0 ? [] : [[Object.values(columns).map(String), ...rows]]
+    .filter((row) => Object.keys(columns).every((field) => fieldOf(row, field) !== undefined))
+  if (rows.length === 0) return []
+  const shown = Object.entries(columns)
+  const ratioAt = shown.findIndex(([field]) => /^(ratio|cpuRatio|cpuTimes)$/.test(field))
+  if (ratioAt >= 0 && rows.some((row) => 'spreadPercent' in row))
+    shown.splice(ratioAt + 1, 0, ['spreadPercent', 'spread'])
+  const cells = rows.map((row) => shown.map(([field]) => cellOf(field, fieldOf(row, field) ?? '')))
+  return [[shown.map(([, heading]) => String(heading)), ...cells]]
 }
 
 /** Tables with the same headings become one, so its rows can differ in their units. */

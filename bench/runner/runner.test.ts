@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { option, parseOptions } from './options.js'
-import { cpuInTurns, inTurns } from './turns.js'
+import { cpuInTurns, inTurns, spreadPercent, spreadsToFirst } from './turns.js'
 
 const options = { warmUp: option.amount(2, ''), keys: option.counts([5], '', 5), rows: option.someOf(['a', 'b'], '') }
 
@@ -25,4 +25,18 @@ test('a subject is compared with its peer, if that is there', async () => {
     { bench: 'put', subject: 'off', cpuUs: 1 },
     { bench: 'put', subject: 'on', cpuUs: 4, bestPeer: 'off', cpuTimes: 4, ratio: 0.25 },
   ])
+})
+
+test('a spread is the range of the middle half, in percent of the median', () => {
+  expect([[2], [4, 3, 5], [100, 9, 10, 11, 1]].map(spreadPercent)).toEqual([0, 50, 20])
+})
+
+test.each([
+  [[10, 11, 9], 3],
+  [[10, 12, 9], 6],
+])('ratios of %j to the first subject take %i rounds', async (figures, rounds) => {
+  let turn = 0
+  const turns = { rounds: 3, spreadsOf: spreadsToFirst(Number) }
+  const found = await inTurns(['first', 'other'], turns, (name) => (name === 'first' ? 1 : figures[turn++ % 3]!))
+  expect(found.map(({ length }) => length)).toEqual([rounds, rounds])
 })

@@ -2,9 +2,9 @@ import { execFileSync, type StdioOptions } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { inTurns, median, option, startBench, temporaryDirectory } from '@caskade/bench'
+import { option, startBench, temporaryDirectory } from '@caskade/bench'
 import type { EmbedRequest, EmbedStats } from './embed-process-main.js'
-import { compare, type Measurement } from './measurement.js'
+import { compareInTurns, type Measurement } from './measurement.js'
 import { installPacked, type PackageSize, packageSize } from './package-size.js'
 import { objectStores } from './stores/object-stores.js'
 
@@ -40,36 +40,23 @@ function run(subject: string, storeName: string, count: number): EmbedStats {
   )
 }
 
-const medianUs = (us: readonly number[]): number => Math.round(median(us))
-
-function startLines(subject: string, runs: readonly EmbedStats[]): (Measurement | OpenClose)[] {
+function startLines(subject: string, { import: load, open, close }: EmbedStats): (Measurement | OpenClose)[] {
   return [
-    {
-      bench: 'import',
-      subject,
-      n: starts,
-      p50Us: medianUs(runs.map((each) => each.import.us)),
-      cpuUsPerOp: medianUs(runs.map((each) => each.import.cpuUs)),
-    },
+    { bench: 'import', subject, n: starts, p50Us: Math.round(load.us), cpuUsPerOp: Math.round(load.cpuUs) },
     {
       bench: 'open-close',
       subject,
       n: starts,
-      p50Us: medianUs(runs.map(({ open, close }) => open.us + close.us)),
-      openUs: medianUs(runs.map(({ open }) => open.us)),
-      closeUs: medianUs(runs.map(({ close }) => close.us)),
-      cpuUsPerOp: medianUs(runs.map(({ open, close }) => open.cpuUs + close.cpuUs)),
+      p50Us: Math.round(open.us + close.us),
+      openUs: Math.round(open.us),
+      closeUs: Math.round(close.us),
+      cpuUsPerOp: Math.round(open.cpuUs + close.cpuUs),
     },
   ]
 }
 
-function objectLines(subject: string, runs: readonly EmbedStats[]): Measurement[] {
-  const medianOf = (...steps: (keyof EmbedStats)[]) => {
-    const of = (unit: 'us' | 'cpuUs') =>
-      medianUs(runs.map((each) => steps.reduce((sum, step) => sum + each[step][unit], 0)))
-    return { us: of('us'), cpuUs: of('cpuUs') }
-  }
-  const [put, putAndClose, get] = [medianOf('put'), medianOf('put', 'close'), medianOf('get')]
+function objectLines(subject: string, { put, close, get }: EmbedStats): Measurement[] {
+  const putAndClose = { us: put.us + close.us, cpuUs: put.cpuUs + close.cpuUs }
   return Object.entries({ 'put-object': put, 'put-close': putAndClose, 'get-object': get }).map(
     ([bench, { us, cpuUs }]) => ({
       bench,
@@ -98,19 +85,19 @@ for (const [subject, { packages }] of stores) {
   }
 }
 let made = 0
-const loads = await inTurns(subjects, { rounds }, (subject) => run(subject, `many-${made++}`, objects))
-const opens = await inTurns(subjects, { rounds: starts }, (subject) => run(subject, 'few', 0))
-const lines = [
-  ...subjects.flatMap((subject, i) => objectLines(subject, loads[i]!)),
-  ...subjects.flatMap((subject, i) => startLines(subject, opens[i]!)),
-]
-const comparisons = compare(
-  lines,
-  (subject) => subject === 'caskade',
-  ({ cpuUsPerOp }) => 1 / cpuUsPerOp!,
+const byCpuTime = {
+  isOurs: (subject: string) => subject === 'caskade',
+  score: ({ cpuUsPerOp }: Measurement) => 1 / cpuUsPerOp!,
+}
+const loads = await compareInTurns(subjects, { rounds, ...byCpuTime }, (subject) =>
+  objectLines(subject, run(subject, `many-${made++}`, objects)),
 )
+const opens = await compareInTurns(subjects, { rounds: starts, ...byCpuTime }, (subject) =>
+  startLines(subject, run(subject, 'few', 0)),
+)
+const lines = [...loads.lines, ...opens.lines]
 const settings = Object.fromEntries(stores.map(([subject, store]) => [subject, store.settings]))
-report(...lines, ...comparisons, ...sizes)
+report(...lines, ...loads.comparisons, ...opens.comparisons, ...sizes)
 for (const line of missing) console.error(`not measured: ${line}`)
 for (const [subject, text] of Object.entries(settings)) progress(`${subject}: ${text}`)
 save({ ...settings, notMeasured: missing })

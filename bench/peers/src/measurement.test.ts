@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { compare } from './measurement.js'
+import { compare, compareInTurns } from './measurement.js'
 
 const ours = (subject: string) => subject.startsWith('caskade-')
 
@@ -20,4 +20,15 @@ test('the best peer is the fastest, for disk use the smallest, for opening the q
     { bench: 'disk', subject: 'caskade-lsm', bestPeer: 'lmdb', ratio: 0.833 },
     { bench: 'reopen', subject: 'caskade-lsm', bestPeer: 'sqlite', ratio: 2 },
   ])
+})
+
+test('stores in turns have their median round, and each ratio the spread of its rounds', async () => {
+  const rates = { ours: [40, 42, 38], slow: [1, 9, 1], fast: [20, 20, 20] }
+  const found = await compareInTurns(
+    Object.keys(rates),
+    { rounds: 3, isOurs: (name) => name === 'ours' },
+    (subject) => [{ bench: 'put', subject, n: 1, opsPerSec: rates[subject as 'ours'].shift()! }],
+  )
+  expect(found.lines.map(({ opsPerSec }) => opsPerSec)).toEqual([40, 1, 20])
+  expect(found.comparisons).toEqual([{ bench: 'put', subject: 'ours', bestPeer: 'fast', ratio: 2, spreadPercent: 10 }])
 })

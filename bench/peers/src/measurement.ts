@@ -1,3 +1,5 @@
+import { inTurns, medianBy, ratiosOf, spreadPercent } from '@caskade/bench'
+
 /** One line of the report. Figures that do not apply to the benchmark are absent. */
 export interface Measurement {
   bench: string
@@ -24,6 +26,7 @@ export interface Comparison {
   bestPeer: string
   /** Above 1: ours is better. */
   ratio: number
+  spreadPercent?: number
 }
 
 /** The main figure of a benchmark, as a number that is higher for a better store. */
@@ -49,4 +52,41 @@ export function compare(
       const ratio = Number((score(ours) / score(best)).toFixed(3))
       return [{ bench: ours.bench, subject: ours.subject, bestPeer: best.subject, ratio }]
     })
+}
+
+/** A line of a store and benchmark. */
+const nameOf = ({ bench, subject }: Pick<Measurement, 'bench' | 'subject'>): string => `${bench} ${subject}`
+
+/**
+ * Measures the stores in turns, and compares them. `measure` returns the lines of one round. `summarize` makes one line
+ * of all rounds of a store and benchmark, by default the one with the median score.
+ */
+export async function compareInTurns<Line extends Measurement>(
+  stores: readonly string[],
+  {
+    rounds,
+    isOurs,
+    score = mainMetric,
+    summarize = (lines) => medianBy(lines, score),
+  }: {
+    rounds: number
+    isOurs: (subject: string) => boolean
+    score?: (line: Measurement) => number
+    summarize?: (lines: Line[]) => Line
+  },
+  measure: (store: string) => Line[] | Promise<Line[]>,
+): Promise<{ lines: Line[]; comparisons: Comparison[] }> {
+  function resultOf(found: Line[][][]): { lines: Line[]; comparisons: Comparison[] } {
+    const byName = Map.groupBy(found.flat(2), nameOf)
+    const lines = Array.from(byName.values(), (all) => summarize(all))
+    const comparisons = compare(lines, isOurs, score).map((comparison) => {
+      const others = byName.get(nameOf({ ...comparison, subject: comparison.bestPeer }))!
+      // A store that failed in some round has fewer.
+      const ours = byName.get(nameOf(comparison))!.slice(0, others.length)
+      return { ...comparison, spreadPercent: spreadPercent(ratiosOf(ours, others, score)) }
+    })
+    return { lines, comparisons }
+  }
+  const spreadsOf = (found: Line[][][]): number[] => resultOf(found).comparisons.map((each) => each.spreadPercent!)
+  return resultOf(await inTurns(stores, { rounds, spreadsOf }, measure))
 }

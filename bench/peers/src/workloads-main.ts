@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { inTurns, mean, medianBy, option, runPhase, startBench, temporaryDirectory } from '@caskade/bench'
-import { compare, type Measurement } from './measurement.js'
+import { mean, option, runPhase, startBench, temporaryDirectory } from '@caskade/bench'
+import { compareInTurns, type Measurement } from './measurement.js'
 import { installPacked } from './package-size.js'
 import { isOurs } from './stores/all-peers.js'
 import { byteStores } from './stores/byte-stores.js'
@@ -39,26 +39,21 @@ async function run(
   return (await runPhase<WorkloadRequest, WorkloadStats>(runUrl, request))[0]
 }
 
-function reportCompared(lines: Measurement[], score: (line: Measurement) => number): void {
-  report(...lines, ...compare(lines, isOurs, score))
-}
-
 /** Reports the median round of each store that has the workload. */
 async function reportRounds(
   bench: string,
-  score: (stats: WorkloadStats) => number,
+  score: (line: Measurement) => number,
   round: (subject: string) => Promise<WorkloadStats | undefined>,
 ): Promise<void> {
   progress(bench)
-  const found = await inTurns(stores, { rounds }, round)
-  const lines = stores.flatMap((subject, i) => {
-    const measured = found[i]!.filter((stats) => stats !== undefined)
-    return measured.length === 0 ? [] : [{ bench, subject, ...medianBy(measured, score) }]
+  const { lines, comparisons } = await compareInTurns(stores, { rounds, isOurs, score }, async (subject) => {
+    const stats = await round(subject)
+    return stats === undefined ? [] : [{ bench, subject, ...stats }]
   })
-  reportCompared(lines, score)
+  report(...lines, ...comparisons)
 }
 
-const byCpuTime = ({ cpuUsPerOp }: WorkloadStats): number => 1 / cpuUsPerOp!
+const byCpuTime = ({ cpuUsPerOp }: Measurement): number => 1 / cpuUsPerOp!
 const filled = (subject: string): string => join(scratch, subject)
 if (rows.includes('process') || rows.includes('scan'))
   for (const subject of stores) await run('fill', subject, filled(subject))
@@ -68,19 +63,22 @@ if (rows.includes('process')) {
   const copyOf = (subject: string): string => `${filled(subject)}-processes`
   for (const subject of stores) cpSync(filled(subject), copyOf(subject), { recursive: true })
   let started = 0
-  const found = await inTurns(stores, { rounds: processes }, (subject) => {
-    const request = JSON.stringify({ subject, directory: copyOf(subject), caskade })
-    return Number(execFileSync(process.execPath, [processPath, request, keyOf(started++ % keys)], { encoding: 'utf8' }))
-  })
-  const lines = stores.map((subject, i) => ({
-    bench: 'short-process',
-    subject,
-    n: processes,
+  const summarize = (all: Measurement[]): Measurement & { files: number } => ({
+    ...all[0]!,
+    n: all.length,
     // The mean, because some processes do the merges for the others.
-    cpuUsPerOp: Math.round(mean(found[i]!)),
-    files: readdirSync(copyOf(subject)).length,
-  }))
-  reportCompared(lines, byCpuTime)
+    cpuUsPerOp: Math.round(mean(all.map(({ cpuUsPerOp }) => cpuUsPerOp!))),
+    files: readdirSync(copyOf(all[0]!.subject)).length,
+  })
+  const turns = { rounds: processes, isOurs, score: byCpuTime, summarize }
+  const { lines, comparisons } = await compareInTurns<Measurement>(stores, turns, (subject) => {
+    const request = JSON.stringify({ subject, directory: copyOf(subject), caskade })
+    const printed = execFileSync(process.execPath, [processPath, request, keyOf(started++ % keys)], {
+      encoding: 'utf8',
+    })
+    return [{ bench: 'short-process', subject, n: 1, cpuUsPerOp: Number(printed) }]
+  })
+  report(...lines, ...comparisons)
 }
 
 if (rows.includes('scan')) {
