@@ -1,4 +1,5 @@
 import { getEventListeners } from 'node:events'
+import { connect } from '@caskade/client'
 import { createTestCluster } from '@caskade/server/testing'
 import { CaskadeError, open } from 'caskade'
 import { afterAll, describe, expect, test, vi } from 'vitest'
@@ -113,6 +114,38 @@ test('in a cluster, a batch may be too long, and `getMany` reads records of that
     value.length,
     undefined,
   ])
+})
+
+test('`getMany` of values that exceed one reply returns a state that they had, or is refused', async () => {
+  await using small = await createTestCluster({ config: { memoryLimitBytes: 256 << 20, valueBytesMax: 1 << 20 } })
+  await using db = await open<Uint8Array>(urlOf(small), patient)
+  await using client = await connect(urlOf(small))
+  const keys = Array.from({ length: 70 }, (_, i) => `large:${i}`)
+  for (const key of keys) await db.put(key, new Uint8Array(1e6))
+  // While the client reads the keys one by one, a value moves from the last key to the first.
+  const names = ['to', ...keys, 'from']
+  let moves = 0
+  const get = client.get.bind(client)
+  using _ = vi.spyOn(client, 'get').mockImplementation(async (key, call) => {
+    if (key === 'from' && moves-- > 0) {
+      await get('to')
+      await db.batch([
+        { type: 'del', key: 'from' },
+        { type: 'put', key: 'to', value: Uint8Array.of(1) },
+      ])
+    }
+    return get(key, call)
+  })
+  await db.put('from', Uint8Array.of(1))
+  moves = 1
+  expect((await client.getMany(names)).map((found) => found?.value.length)).toEqual([
+    1,
+    ...keys.map(() => 1e6),
+    undefined,
+  ])
+  moves = 3
+  await expect(client.getMany(names)).rejects.toThrow('kept changing')
+  await expect(db.getMany(Array(200_001).fill('to'))).rejects.toMatchObject(withCode('TOO_LARGE'))
 })
 
 test('a store whose disk is full refuses tokens too, and `del` still works', async () => {

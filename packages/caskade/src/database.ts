@@ -484,7 +484,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
   getMany(keys: readonly Key[], options: AsBytes): Promise<(Uint8Array | undefined)[]>
   /**
    * Reads several values, in the order of `keys`. A missing key gives `undefined`. With a server, the read is atomic
-   * for keys in strong buckets, up to 200,000 keys and a reply of 256 MiB.
+   * for keys in strong buckets, and takes up to 200,000 keys.
    * @throws `TypeError` or `RangeError` if a key is invalid.
    * @throws `CASKADE_CORRUPTION` if the stored data is corrupt.
    * @throws `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is unreachable or closed.

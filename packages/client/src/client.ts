@@ -37,11 +37,14 @@ import { WriteLanes } from './write-lanes.js'
 type Key = Operation['key']
 type MaybeRecord = StoredRecord | undefined
 
-/** Maximum number of keys that `getMany` reads atomically, in one command. */
-const atomicReadKeysMax = 200_000
+/** How often `getMany` reads values that exceed one reply, if they change meanwhile. */
+const checkedReadAttempts = 3
 /** Maximum number of in-flight reads of a non-atomic `getMany`. */
 const batchRecordsMax = 1000
-/** Maximum number of operations in a write. Each takes five arguments, and a node accepts about a million. */
+/**
+ * Maximum number of operations in a write, and of keys in an atomic read. An operation takes five arguments, and a node
+ * accepts about a million.
+ */
 const operationsMax = 200_000
 
 /**
@@ -121,9 +124,10 @@ export class Client implements AsyncDisposable {
 
   /**
    * Reads several records, in the order of `keys`. A missing key gives `undefined`. A linearizable read is atomic
-   * for its keys in strong buckets, up to 200,000 keys and the node's reply limit (256 MiB). Beyond that, and in
-   * multi-master buckets, each key is read separately.
+   * for its keys in strong buckets. In multi-master buckets, each key is read separately.
    * @throws `TypeError` or `RangeError` if a key or an option is invalid.
+   * @throws `CASKADE_TOO_LARGE` for more than 200,000 keys, or if the values exceed the node's reply limit (256 MiB)
+   * and keep changing.
    * @throws `CASKADE_UNAVAILABLE` if no node can serve the request within `timeoutMs`.
    * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
    * @throws `CASKADE_OVERLOADED` or `CASKADE_CLOSED` if the client has exceeded `pendingBytesMax` or is closed.
@@ -136,16 +140,31 @@ export class Client implements AsyncDisposable {
   async getMany(keys: readonly Key[], call: CallOptions = {}): Promise<MaybeRecord[]> {
     if (!Array.isArray(keys)) throw typeError('the keys of getMany', 'an array', keys)
     checkCall(call)
-    if (keys.length > 1 && keys.length <= atomicReadKeysMax && !isReplicaRead(levelOf(call))) {
-      try {
-        return await this.#read(keys, call)
-      } catch (error) {
-        if (!hasCode(error, 'CASKADE_TOO_LARGE') && !hasCode(error, 'CASKADE_WRONG_BUCKET_KIND')) throw error
-        const positions = /the strong keys are at ([\d,]+)$/.exec((error as Error).message)?.[1]
-        if (positions !== undefined) return this.#readByKind(keys, new Set(positions.split(',').map(Number)), call)
-      }
+    if (keys.length <= 1 || isReplicaRead(levelOf(call))) return this.#readEach(keys, call)
+    if (keys.length > operationsMax)
+      throw new CaskadeError('CASKADE_TOO_LARGE', `getMany reads at most ${operationsMax} keys: split the call`)
+    try {
+      return await this.#read(keys, call)
+    } catch (error) {
+      if (hasCode(error, 'CASKADE_TOO_LARGE')) return this.#readChecked(keys, call)
+      if (!hasCode(error, 'CASKADE_WRONG_BUCKET_KIND')) throw error
+      const positions = /the strong keys are at ([\d,]+)$/.exec((error as Error).message)?.[1]
+      if (positions === undefined) return this.#readEach(keys, call)
+      return this.#readByKind(keys, new Set(positions.split(',').map(Number)), call)
     }
-    return this.#readEach(keys, call)
+  }
+
+  /** Reads strong keys whose values exceed one reply: separately, and then checks all their versions atomically. */
+  async #readChecked(keys: readonly Key[], call: CallOptions): Promise<MaybeRecord[]> {
+    for (let attempt = 0; attempt < checkedReadAttempts; attempt++) {
+      const records = await this.#readEach(keys, call)
+      const checks = keys.map((key, i): Operation => ({ type: 'check', key, ifVersion: records[i]?.version ?? 0 }))
+      if ((await this.write(checks, call)) !== undefined) return records
+    }
+    throw new CaskadeError(
+      'CASKADE_TOO_LARGE',
+      'the values of getMany exceed one reply, and kept changing while they were read separately: split the call',
+    )
   }
 
   /** Reads the keys at the positions in `strong` together, and the others separately. */

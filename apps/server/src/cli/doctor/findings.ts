@@ -76,12 +76,10 @@ export function findingsOf(
         .slice(0, 1)
         .flatMap(({ bucketLimits, eviction }) => [...limitFindings(bucketLimits!, eviction)]),
     ],
-    programs: [
-      ...partitionWarnings({
-        isFixed: checkups.some(({ partitionNotes }) => partitionNotes?.isFixed),
-        notes: checkups.flatMap(({ partitionNotes }) => partitionNotes?.notes ?? []),
-      }).map(({ text, advice }) => warning(text, advice)),
-    ],
+    programs: partitionWarnings({
+      isFixed: checkups.some(({ partitionNotes }) => partitionNotes?.isFixed),
+      notes: checkups.flatMap(({ partitionNotes }) => partitionNotes?.notes ?? []),
+    }).map(({ text, advice }) => warning(text, advice)),
   }
 }
 

@@ -10,7 +10,7 @@ import { CommandRequest } from '../command-request.js'
 import { failureMessage } from '../error-replies.js'
 import { ReplyTooLargeError, ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../sessions/session.js'
-import { overloadedReply, type PartitionReplies, partialFailureReply, writeMerged } from './partition-replies.js'
+import { overloadedReply, type PartitionReplies, writeMerged } from './partition-replies.js'
 
 const noBytes = new Uint8Array()
 /** Needs no limit, because a merged reply is no longer than its parts. */
@@ -58,27 +58,7 @@ export class StrongKeysCommand {
   }
 
   #transact(bytes: Uint8Array, deadline: Deadline | undefined): void {
-    const answered: Asker['answered'] = (slot, outcome, reply, version) =>
-      outcome === 'too long'
-        ? queueMicrotask(() => this.#runOversized())
-        : this.#asker.answered(slot, outcome, reply, version)
-    this.#session.node.router.strong!.submit(
-      this.#request,
-      severalPartitions,
-      bytes,
-      { answered, client: this.#replies.client },
-      this.#slot,
-      deadline,
-    )
-  }
-
-  /** Runs a command that no transaction can hold. It is then atomic only in each partition. */
-  #runOversized(): void {
-    if (this.#session.closed) return
-    this.#runInParts(undefined).then(
-      (response) => this.#answer(response),
-      (error: unknown) => this.#fail(error),
-    )
+    this.#session.node.router.strong!.submit(this.#request, severalPartitions, bytes, this.#asker, this.#slot, deadline)
   }
 
   #answer({ reply, version }: LeaderResponse): void {
@@ -100,11 +80,11 @@ export class StrongKeysCommand {
     return this.#session.node.router.strong!.confirmedReads.run(keys, () => this.#runInParts(deadline))
   }
 
-  /** Runs one part of the command in each partition, and merges the replies. */
+  /** Runs one part of the read in each partition, and merges the replies. */
   async #runInParts(deadline: Deadline | undefined): Promise<LeaderResponse> {
     const { node } = this.#session
     const request = this.#request
-    const { command, args, database, writes, keyCount } = request
+    const { command, args, database, keyCount } = request
     const parts = node.router.strong!.split(request)
     const tailAt = request.argumentOf(keyCount - 1) + 1
     const tail = Array.from({ length: args.count - tailAt }, (_, i) => tailAt + i)
@@ -128,11 +108,7 @@ export class StrongKeysCommand {
       this.#replies.charge(reply.length)
     }
     try {
-      await node.partitions!.executeEach(commands, writes, onReply, deadline)
-    } catch (error) {
-      if (!writes || bytes === 0) throw error
-      this.#replies.hasFailed = true
-      return { reply: partialFailureReply, version }
+      await node.partitions!.executeEach(commands, false, onReply, deadline)
     } finally {
       this.#replies.charge(-heldBytes)
     }
@@ -141,7 +117,7 @@ export class StrongKeysCommand {
       const message = failureMessage(node, command.fullName, new ReplyTooLargeError(outputBytesMax))
       return { reply: Buffer.from(`-${message}\r\n`), version }
     }
-    const split = { merge: command.merge ?? 'list', parts: [...parts.values()], writes }
+    const split = { merge: command.merge ?? 'list', parts: [...parts.values()], writes: false }
     writeMerged(
       merged,
       split,

@@ -6,7 +6,7 @@ import { RequestError } from '../../keyspace/request-error.js'
  * five words, so those must not change.
  */
 export const tooLongMessage =
-  'in a cluster, a command may write at most 12 MiB of keys and values, and use about 1 GiB of collections, so nothing was written: split it'
+  'in a cluster, a command may write at most 12 MiB of keys and values, name 8 MiB of keys, and use about 1 GiB of records, so nothing was written: split it'
 
 const errorsByOutcome = {
   unavailable: [
