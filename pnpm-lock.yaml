@@ -194,7 +194,7 @@ catalogs:
       version: 3.1204.0
     '@aws-sdk/credential-provider-node':
       specifier: ^3.973.5
-      version: 3.973.8
+      version: 3.973.9
     '@biomejs/biome':
       specifier: 2.6.13
       version: 2.6.13
@@ -332,7 +332,7 @@ catalogs:
       version: 5.0.1
     fastify:
       specifier: ^5.12.8
-      version: 5.12.10
+      version: 5.12.13
     graphql:
       specifier: ^17.2.0
       version: 17.2.0
@@ -537,7 +537,7 @@ importers:
         version: 6.9.0
       fastify:
         specifier: 'catalog:'
-        version: 5.12.10
+        version: 5.12.13
       negotiator:
         specifier: 'catalog:'
         version: 1.1.0
@@ -696,7 +696,7 @@ importers:
         version: 3.1204.0
       '@aws-sdk/credential-provider-node':
         specifier: 'catalog:'
-        version: 3.973.8
+        version: 3.973.9
       '@smithy/core':
         specifier: 'catalog:'
         version: 3.45.0
@@ -1012,7 +1012,7 @@ importers:
         version: 5.0.1
       fastify:
         specifier: 'catalog:'
-        version: 5.12.10
+        version: 5.12.13
       graphql:
         specifier: 'catalog:'
         version: 17.2.0
@@ -1192,8 +1192,8 @@ packages:
     resolution: {integrity: sha512-Oc96zvmxx1fqoSEdUmfmvvb59/KDOnUoJ7s2t7bISyAn0XEz57LCCw8k2Y4Pf3mwKaZLMciESALORLgfe2frCw==}
     engines: {node: '>= 16'}
 
-  '@apidevtools/json-schema-ref-parser@16.1.16':
-    resolution: {integrity: sha512-84xX3bCDxm8ba7Njk3YIDPHGytEthMYk9+SkYFpikkmiFRH5iOY0ZuUJZ3DItMvp4qRRT5L9LmwEchbfqo0INg==}
+  '@apidevtools/json-schema-ref-parser@16.1.17':
+    resolution: {integrity: sha512-dGF+zNdqYTQ5DC906h+wDsQJsdM2skvT6PSeTQJiRCcFPP8k8kFghFIleGSENtlrLyQdgS5e42u+JnUHKg7tQA==}
     engines: {node: '>=22.19.0'}
     peerDependencies:
       '@types/json-schema': ^7.0.15
@@ -1251,56 +1251,56 @@ packages:
     resolution: {integrity: sha512-RGhmTiV+g0eqdzm54GEszRmWbxqChF0tqXYS26jG8qg+WCEov8Al1ULTb5HF6j2X2dkEjg8MBN53IGz5xNxp4A==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/core@3.982.7':
-    resolution: {integrity: sha512-NNyc06K7obJ2HlfgDnmh7shPwE0GY58mAHzEpNF69UvV3skE6ms6cTpYG/7lfCzIUOhqOkuvp/wPbFfm0XxUMg==}
+  '@aws-sdk/core@3.982.8':
+    resolution: {integrity: sha512-r9TredB/ayKH1NMW50BhENT1xq+YBi3AzqUVlC6cft44UBF/QQJZkN+LiZOlPmDquOXjNNauvc/5g1xOYChomA==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-env@3.972.97':
-    resolution: {integrity: sha512-YITSIADDveO2ioQwUIQEHa1k6T+eYHV5yMp5a5p48B84HaikX173rDuspHC1PRYDa/83t7c3RyfJaR++BlTERA==}
+  '@aws-sdk/credential-provider-env@3.972.98':
+    resolution: {integrity: sha512-844bcoe3HsJtsebusgb4qrI4q9PqKWHJ9+r60dp3bpU+qz2ZxFD4dCsHoyrswjLiAtwQsuZ6Nh/AATWEd9aROA==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-http@3.973.7':
-    resolution: {integrity: sha512-5VecuzmIvWgm2ju0hyNC+FqbH9FWc6Ip93HyHkd1UminXF5AdKJqgsv2rSv3leu7AbfD2qUjuAlFosGxAS1u7Q==}
+  '@aws-sdk/credential-provider-http@3.973.8':
+    resolution: {integrity: sha512-YDuStTt2Iw84n4Jua6VNaZ/PZb95GDysooOFt3eSXvsDKLe4RST3Js7Y9tMDu5gimDh36/8zrBq56s0bnc9DHQ==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-ini@3.974.8':
-    resolution: {integrity: sha512-4jV8YA2id2v33IhpFnzs5GHgrof5+5/IP1FhO2pLdM7bwUtePmKOArTny/Aqx4sz+DaYPky14zM+bdVYO/rSlw==}
+  '@aws-sdk/credential-provider-ini@3.974.9':
+    resolution: {integrity: sha512-vIkDlKgRAR7isxxZlvYszjxxluK8Z6WxllU3ZRZJd8Ed/SlPqw/7sFH/GIBIOQ43RT6ZSZoWB/gxyhQeWsWFlw==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-login@3.973.7':
-    resolution: {integrity: sha512-yQpLn/5QhDS2LmmbS8QnyvVGIqChoJApJRC4nCxZPKtslqiZfuob1eQGZyNU94zQFJZ4FFQI4Qpkl8I30cKB1w==}
+  '@aws-sdk/credential-provider-login@3.973.8':
+    resolution: {integrity: sha512-Pc341KueHpTNysqCKb2FWmj9J4PeZ/CyalyS8xQroXab1mMj1L/BKRGswj5dTW3BGsvtfrqrcwICo3Jm32LSzg==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-node@3.973.8':
-    resolution: {integrity: sha512-rrRgmi8R7LSGVUq/XIp5viwdaUvcpYqEccL7moxbQGtIk5uIA3w6Yh8VwwRq7DE79KWMUrYrypk4fPSmw7HeKA==}
+  '@aws-sdk/credential-provider-node@3.973.9':
+    resolution: {integrity: sha512-JeQEAXiLMmfWdWScNuzwcho/PdnrQ8sv8cnFfyvCvm0nsAgKf3F8BTCq15hgtahVBbSDQwW3h1xrFYT9U4fJIg==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-process@3.972.97':
-    resolution: {integrity: sha512-TZNujn6C1SlwxrZqcAxBXhR8hi8Ra0rgidQGn34ymhpvxCBP8lN564K/1ot3+rUxl4NWFkF3ICflgAA3TBIoDQ==}
+  '@aws-sdk/credential-provider-process@3.972.98':
+    resolution: {integrity: sha512-nvXhTDsQ7N5iKEyt4ASPlEmPNO1NN/Sc+O3x7MsL4sODgSjAdYBBP6Di8l4uCIdroq4NOAnuqYx1Ars48euLOw==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-sso@3.974.7':
-    resolution: {integrity: sha512-1OFeAXOuGqbNo7cPgIewkc/lshS1s6ToDptkh32hGOz18IMqHN/WZkgNhpsl62zGDyqT2tGBYWzJjeOwttv/3g==}
+  '@aws-sdk/credential-provider-sso@3.974.8':
+    resolution: {integrity: sha512-EHSa8FcsCdNuLg9eDMZz+4BR3YzyQyw1eJX5uoTvS+gtzn7hkgbUASnZX9NNft0xhE2MuCvwn/80uZRBE7v+nw==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-web-identity@3.973.7':
-    resolution: {integrity: sha512-PXj4CVvhoCBq/V2CKyB424XQG9Zr4xJ+/SKQpPZbxUHTNoha6BxfZQAuYwH4Vhxp49ZsvQjOvVUpRq7H47s/3A==}
+  '@aws-sdk/credential-provider-web-identity@3.973.8':
+    resolution: {integrity: sha512-CpSVK4B9Zg8OSf25cjRB63IXNQFgcyTPXqXC77UhiZGPIcPdO0uNGy5eyXJuKzaO7MqfDn1xkL0Ta3dCaGvR2w==}
     engines: {node: '>=20.0.0'}
 
   '@aws-sdk/middleware-sdk-s3@3.972.105':
     resolution: {integrity: sha512-1y6tqHjLXZ9Hej8hb6Diqgf3WLQ6TupEe7orqZdNrIZWOuedxD7Halb4Cmz8u7mAGq4bJDzt8A58/m25UJFMNA==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/nested-clients@3.998.15':
-    resolution: {integrity: sha512-/KSHX2RQ//Ic2EbeF2xA4+BtAb25yqKhuVOXMM719bWMYwjTw2raRXdXfJeRuIP510BWYug/p53RKazZvRYm8g==}
+  '@aws-sdk/nested-clients@3.998.16':
+    resolution: {integrity: sha512-SibWL+yA3WOJJykng13fkJayhaWDixJJvjb4hcUxGrPBYhUztUnqWpDC5Cy5KAO3h6hqcgnWlaJ6P5w4fdbRsg==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/signature-v4-multi-region@3.996.58':
-    resolution: {integrity: sha512-ZoiBnq9uX1oWbRznBEVeVjPUO1KODTN7c0Gy7HN6LFxXnMIrOgB9rP63PIK+TeOrVs/denufQ6MeYFGz0VHrcg==}
+  '@aws-sdk/signature-v4-multi-region@3.996.59':
+    resolution: {integrity: sha512-rarZOLjcbnrt8TzL5mD9NTBsC7Ue612MVbARFD/Gm/LiUZTBRhQcznwRlI2tAa6v3C2SfzSYhj0tnSj5eS9CmQ==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/token-providers@3.1204.0':
-    resolution: {integrity: sha512-Jjgs2/JeQvu0NFiLVMunLGKyV7SSI8rgJ3Wz+4DAEJ9HENSdAkfhQ8/rKcI2zsG/fpi5fQF1xynJrPqKUrcQRQ==}
+  '@aws-sdk/token-providers@3.1205.0':
+    resolution: {integrity: sha512-LtDxNZSqrRKYzD5DxMdW+egJIiNMtKm86HPEWQeb2c/V3/edM/uggmkl+6+MzCbKAWx1fMW4wOpTCRr0ZdimjQ==}
     engines: {node: '>=20.0.0'}
 
   '@aws-sdk/types@3.975.5':
@@ -1651,12 +1651,12 @@ packages:
     resolution: {integrity: sha512-IZOnD8uQMPUmVSYZcr7wKtZ31xDFuI1ftpAqZ7oHkKmy681jJstugmVqL/mlKU6s4CjC3r3gv2W9go6wancHPA==}
     engines: {node: ^22.11 || ^24 || >=26}
 
-  '@clack/core@1.6.1':
-    resolution: {integrity: sha512-/bJEvzXcgWuN0epIL1CEnGArWZFRa4wtLYKwI+yQzt/61sJUA6kpsF+Aj+bRIExVgmPBY5vC7ewMQGjMs+sKUg==}
+  '@clack/core@1.6.2':
+    resolution: {integrity: sha512-7LusVSI96NRh0+sD12J4ZEsL5hkCj9hnLWokG0hYihwoqeE6w+U8Jl7rL/k0or2nWnCQAOfEf8klP2pBsERUBg==}
     engines: {node: '>= 20.12.0'}
 
-  '@clack/prompts@1.9.1':
-    resolution: {integrity: sha512-5eV7ldegYWfCsRp0N0Bb0UnK2N8hTZsxb9KfidjIGPHb1Q6boPAV2IIHtytHPltB3DFlmCJ/LtYT6iesjSiaGg==}
+  '@clack/prompts@1.9.2':
+    resolution: {integrity: sha512-dW42O6b0lPunXzKFdPcTHumrvIT1Nt3eUIgABJKiBzqOmjEY5hngURfuzn56fFJSq3BAyxBPZbTPpXr4UtWfug==}
     engines: {node: '>= 20.12.0'}
 
   '@colors/colors@1.5.0':
@@ -3315,8 +3315,8 @@ packages:
     resolution: {integrity: sha512-Ifk1KcLrxaGt1occQagQNFNNOqRt1LFuehEnHHzB8Z6cRgIxRU1TBaiIsUiCdA+gy5PL7Y1IX31DNKkRmxtXjQ==}
     engines: {node: '>=18'}
 
-  bowser@2.15.1:
-    resolution: {integrity: sha512-ma47ABeUiTsmG4McKDtGCgQSiTCatM97Mlbn13K42N1kPSFE14oN3WFMjtyL4KubhGvQTqYheKl4Qx2bJtMXLQ==}
+  bowser@2.15.2:
+    resolution: {integrity: sha512-vKdL0YksbCeRwNVa0oOUXXzy56EaNbmcbkzULYkKWsexbj+abT9Txf2qtOr3iN7M31xpuL1SXX+nN+54cKDqKg==}
 
   brace-expansion@1.1.22:
     resolution: {integrity: sha512-CKLDTuSsN0+r1ThM0WkzzBI7dnPI6xEGfa/JnVYIK9JNBA1N1NyPwXVHor//NKD/y3sDxp764sZdLhFK7pH8XQ==}
@@ -3399,8 +3399,8 @@ packages:
     resolution: {integrity: sha512-Sp1ablJ0ivDkSzjcaJdxEunN5/XvksFJ2sMBFfq6x0ryhQV/2b/KwFe21cMpmHtPOSij8K99/wSfoEuTObmuMQ==}
     engines: {node: '>= 0.4'}
 
-  call-bind@1.0.9:
-    resolution: {integrity: sha512-a/hy+pNsFUTR+Iz8TCJvXudKVLAnz/DyeSUo10I5yvFDQJBFU2s9uqQpoSrJlroHUKoKqzg+epxyP9lqFdzfBQ==}
+  call-bind@1.0.10:
+    resolution: {integrity: sha512-0CHlaXJIvt8n3HEwnjPYkQlrqvGqhfYWYFik6UO6GaD1CZrgeP6/QbNhPcc7q2DozXbUFXZVMZ3JAPZog+UtkA==}
     engines: {node: '>= 0.4'}
 
   call-bound@1.0.4:
@@ -3410,8 +3410,8 @@ packages:
   call-me-maybe@1.0.2:
     resolution: {integrity: sha512-HpX65o1Hnr9HH25ojC1YGs7HCQLq0GCOibSaWER0eNpgJ/Z1MZv2mTc7+xh6WOPxbRVcmgbv4hGU+uSQ/2xFZQ==}
 
-  caniuse-lite@1.0.30001837:
-    resolution: {integrity: sha512-9oK/iLFQayzhPPz0zYQYgC6MaRmZUpjiAw651IrDo3hPfgZrbYu0WUFiqZdt+9Egfy975/t8WvFpjxVK+k2i9w==}
+  caniuse-lite@1.0.30001838:
+    resolution: {integrity: sha512-kIMt27LTIY2apY4ofmY2+T+MY9QAuXQybQvBfAlmb0NcPi415rwY7VhDSJGF/9LTc+unXm3x7vpdDuCSCJPWtw==}
 
   caseless@0.12.0:
     resolution: {integrity: sha512-4tYFyifaFfGacoiObjJegolkwSU4xQNGbVgUiNYVUxbQ2x2lUsFvY4hVgVzGiIe6WLOPqycWXA40l+PWsxthUw==}
@@ -3678,8 +3678,8 @@ packages:
     resolution: {integrity: sha512-ZIwpnevOurS8bpT4192sqAowWM76JDKSHYzMLty3BZGSswgq6pBaH3DhCSW5xVAZICZyKdOBPjwww5wfgT/6PA==}
     engines: {node: '>= 0.4'}
 
-  define-data-property@1.1.5:
-    resolution: {integrity: sha512-Fjqb9QjPWg8gIuH1k+voXrTFPFBOE0tSfpMhLzfCvv+an+x2TCkfoDvenlr+hyuG6DWqbxVFxeg/mhICfxcL1A==}
+  define-data-property@1.1.6:
+    resolution: {integrity: sha512-WzWcRP83ANP2ZXqCgtGJWBvUGGTTcIUHbesgyBlswUNJ11tUIpfbaRIRF1oIG7ILbHQ2vdJ/J1VBhPAyl+1ocQ==}
     engines: {node: '>= 0.4'}
 
   define-properties@1.2.1:
@@ -3760,8 +3760,8 @@ packages:
   ee-first@1.1.1:
     resolution: {integrity: sha512-WMwm9LhRUo+WUaRN+vRuETqG89IgZphVSNkdFgeb6sS/E4OrDIN7t48CAewSHXc6C8lefD8KKfr5vY61brQlow==}
 
-  electron-to-chromium@1.5.521:
-    resolution: {integrity: sha512-k8KypOvG4tHb4idCioN+UzNDyya4vnMQ6xRAss3zrDVcvXAlYPx0SSiOTbSw1fdpvTSRXJ/bTEvbfKfDvJsO6A==}
+  electron-to-chromium@1.5.522:
+    resolution: {integrity: sha512-EGH1M5rCwYPy9vsnNIJ2ylW/rvRsSGq4Ldp7z1qUKH66guY2lWsJ/t83hc2Jc4nowLE9dcLlOj379maIuSuZyA==}
 
   emoji-regex@10.6.0:
     resolution: {integrity: sha512-toUI84YS5YmxW219erniWD0CIVOo46xGKColeNQRgOzDorgBi1v4D71/OFzgD9GO2UGKIv1C3Sp8DAn0+j5w7A==}
@@ -3841,8 +3841,8 @@ packages:
     resolution: {integrity: sha512-d9T8ucsEhh8Bi1woXCf+TIKDIROLG5WCkxg8geBCbvk22kzwC5G2OnXVMO6FUsvQlgUUXQ2itephWDLqDzbeCw==}
     engines: {node: '>= 0.4'}
 
-  es-to-primitive@1.3.4:
-    resolution: {integrity: sha512-yPDz7wqpg1/mmHLmS3tcfTfbw5f1eryXvyghYBffGdERwe+mV7ZcWzTR8LR17Kvqt3qfPurjlonmnq3MKXIOXw==}
+  es-to-primitive@1.3.5:
+    resolution: {integrity: sha512-1P7ByPeY0UlWBH621vfiupcYYrB6TcaCtGNlV7r93ZVdRH+QeipjeKjV/7JXMDOyVwP1gGsgfY0O7gU9yr+gRA==}
     engines: {node: '>= 0.4'}
 
   escalade@3.2.0:
@@ -3934,11 +3934,11 @@ packages:
   fast-string-width@3.0.2:
     resolution: {integrity: sha512-gX8LrtNEI5hq8DVUfRQMbr5lpaS4nMIWV+7XEbXk2b8kiQIizgnlr12B4dA3ZEx3308ze0O4Q1R+cHts8kyUJg==}
 
-  fast-uri@3.1.9:
-    resolution: {integrity: sha512-hS/0Wt3Ya043oKXs0sIxrMpKQITXhMLIrVAKKXi4gozGC9v7YRWVnXIZzjNPTO02M9BdxLCWqK1yRXgNziVyJQ==}
+  fast-uri@3.1.10:
+    resolution: {integrity: sha512-gxhhkJzZR6vM+F6GLz+7y3fRsSCWbHyOmIyKkLUViyqQcgMfDpfwdUmvqpoGaGzk+aWn7UN+XdMxjtY6hzJT5A==}
 
-  fast-uri@4.2.4:
-    resolution: {integrity: sha512-ARrctoImibWG27hlPe0Gc93d6HwZBYipqd9QhnXyYzS101vKmqx2J/1R8kzhnnYTph0umtJqu9rqIuYtVDaAOg==}
+  fast-uri@4.2.5:
+    resolution: {integrity: sha512-uPdy4lO5AWh3EnBIM5+3xsZPUJ4vIJIiaZ+9jMpZHTXLS+Jv2Ab9rlAb9re6/Zl+z9qp+wtWelCRjT2CIvsH6Q==}
 
   fast-wrap-ansi@0.2.4:
     resolution: {integrity: sha512-JOeD2reFcbgF7Qz7OXH6wZ+BQUGGJYvMBjYl6wGJHhAe2sLahOawXXMYdoV37pGZnjp/RY5d5XFijOgO20CWMw==}
@@ -3946,8 +3946,8 @@ packages:
   fastify-plugin@6.0.1:
     resolution: {integrity: sha512-4wW4RxSmvPXLrh5mgQEiu43qU3bw44N2ss4FTkTkQIbprUhE+/s43QX0j/ttcztdWK7PEkHqVthdc5GdEGDvjA==}
 
-  fastify@5.12.10:
-    resolution: {integrity: sha512-ieKIElsU4FcDj/7IQ9y3WivB9MKY7z5c7g3MkKysqb+kW2aG5cQ9SPTY8DD7sM8uqWq1/PidFT/6GczhUZaaMg==}
+  fastify@5.12.13:
+    resolution: {integrity: sha512-gt/qzS5LOray8QPB0H5ijyJaQCTHonIZVhY+e3Z7f9qjpPNWOVDeBf/ZzZ7uaTrDDUtrqYJrYvCUD8wCveOZ2w==}
 
   fastq@1.20.5:
     resolution: {integrity: sha512-+dv5giXJKX0KDuv811PTv40wzmuwvan6gane0VJdtiThfHRFUzPIKp+Q9e1kT/oanUDCgj7ppIp8X2E2JWt8KQ==}
@@ -4118,8 +4118,8 @@ packages:
     resolution: {integrity: sha512-KsQisw5BLwpxwb7hWlxL+Mos5oJXN+N7quK94mc2nKF7nl0CucpBRVQpPhkum1797yTuhN6sBhQToMJJgJLG6Q==}
     engines: {node: ^20.19.0 || >=22.12.0}
 
-  gopd@1.2.0:
-    resolution: {integrity: sha512-ZUKRh6/kUFoAiTAtTYPZJ3hw9wNxx+BIBOijnlG9PnrJsCcSjs1wyyD6vJpaYtgnzDrKYRSqf3OO6Rfa93xsRg==}
+  gopd@1.2.1:
+    resolution: {integrity: sha512-jsh/AW5GGZpbuckE03EaYCSjaj+2K+/LIZcTBChzDRfp46k5uq67QxJXTcoEdh7jeSwmkFU8+yJ+MKVi7GoC2w==}
     engines: {node: '>= 0.4'}
 
   got@15.1.0:
@@ -4696,8 +4696,8 @@ packages:
     resolution: {integrity: sha512-wI9Nui/L8VfADa/cr/7NQruaASk1k23/Uh1khQ02BCVYiiy8F4AhOGnQzJy3Fl/c44GnYSbZHv8g7EcG3kJ1Qg==}
     engines: {node: '>=20'}
 
-  lru-cache@11.6.12:
-    resolution: {integrity: sha512-PiUC81tV7TwirRvX2PBnfYhPUPx1W8avduNrjJbDONu7dRjd7D5/834l/+D1iPy04hQ0ZgL5LP/vI/ZE+dBWLg==}
+  lru-cache@11.6.13:
+    resolution: {integrity: sha512-kOdEsy4kb/HGxgjwluZ6ur32vrGosBoGEBKlYGBXCEdNNlZJlVKOJjzsqDcfdsW2ofgqcVKR60H4H3mBvOA8WA==}
     engines: {node: 20 || >=22}
 
   lru-cache@7.18.3:
@@ -4902,8 +4902,8 @@ packages:
   neo-async@2.6.2:
     resolution: {integrity: sha512-Yd3UES5mWCSqR+qNT93S3UoYUkqAZ9lLg8a7g9rimsWmYGK8cVToA4/sF3RrshdyV3sAGMXVUmpMYOw+dLpOuw==}
 
-  node-abi@3.108.0:
-    resolution: {integrity: sha512-v0dQicdjv9NGH3oBXd4/qsXHKphPY6PiSAWE4FH1psHcfo+yr1uOLGEX11D4TBu6YHoFrFl053GUQ7+XIjGYfg==}
+  node-abi@3.110.0:
+    resolution: {integrity: sha512-SVOcS38FEWDUn/q7nHsX5nZv2vnXvcAJ7koPi37V3yDU0TWzQkjO4ozEDsnaZrx4O7i5PMP1b8LV9wM2JkqFug==}
     engines: {node: '>=10'}
 
   node-abort-controller@3.1.1:
@@ -5296,8 +5296,8 @@ packages:
     resolution: {integrity: sha512-2jhTTU3Eilp/2DMT71gbcoqC35eQHasMJH0RHkYxwlxIv3+FR6Y5xAFZIwEGLxKkjZYEFlsiMNIdwUqjK2lLHQ==}
     engines: {node: ^12.22.0 || ^14.17.0 || >=16.0.0}
 
-  readdirp@5.1.1:
-    resolution: {integrity: sha512-Kko+Y5XQ6fM+Ce3dq3m9YGxnacYZYl9cA1wZjaF3Vbry2L3i1qVg8+CAgNPsXRArPMUMCaOR7oa9Nqntc43JKA==}
+  readdirp@5.2.0:
+    resolution: {integrity: sha512-+bL7WbbC24sfOYREcZl//Dd+Lq/wJFNoz/v6LJssAelUPTRMX9G0tIAmus9DE48vszaLgwB90F9e2uFasfSi6w==}
     engines: {node: '>= 20.19.0'}
 
   ready-resource@1.2.0:
@@ -5495,8 +5495,8 @@ packages:
     resolution: {integrity: sha512-xRXBn0pPqQTVQiC8wyQrKs2MOlX24zQ0POGaj0kultvoOCstBQM5yvOhAVSUwOMjQtTvsPWoNCHfPGwaaQJhTw==}
     engines: {node: '>= 18'}
 
-  set-cookie-parser@4.1.1:
-    resolution: {integrity: sha512-Dv451Ojnrp3T2akfqOlX2bAwMJRR76ZHGzg/M14/7N9s1/46yc+afuWkBf0X6Tm1mBxk9WnnojBmizuNHNS82g==}
+  set-cookie-parser@4.2.0:
+    resolution: {integrity: sha512-ZoeZKM48qkDqzBtpgDD3ulVmCo7f5GY9tt+S1GgqdcVENnQcVBKn9PXTYyPyf9FLics1ksZ9XpWv7B7/SkcUGg==}
 
   set-function-length@1.2.2:
     resolution: {integrity: sha512-pgRc4hJ4/sNjWCSS9AmnS40x3bNMDTknHgL5UaMBTMyJnU90EgWh1Rz+MC9eFu4BuN/UwZjKQuY/1v3rM7HMfg==}
@@ -5646,16 +5646,16 @@ packages:
     resolution: {integrity: sha512-wKyQRQpjJ0sIp62ErSZdGsjMJWsap5oRNihHhu6G7JVO/9jIB6UyevL+tXuOqrng8j/cxKTWyWUwvSTriiZz/g==}
     engines: {node: '>=8'}
 
-  string.prototype.trim@1.2.11:
-    resolution: {integrity: sha512-PwvK7BU+CMTJGYQCTZb5RWXIML92lftJLhQz1tBzgKiqGxJaMlBAa48POXaNAC2s4y8jr3EFqrkF9+44neS46w==}
+  string.prototype.trim@1.2.12:
+    resolution: {integrity: sha512-ig7ThXlvX7o/E0TM3nZXIzBWr/DVAz/oLKO6T3jcSBgTRTwD5aCoxAiHkJ80xT1PZr+AjpylNDiQaxmlkTWVcA==}
     engines: {node: '>= 0.4'}
 
-  string.prototype.trimend@1.0.10:
-    resolution: {integrity: sha512-2+3aDAOmPTmuFwjDnmJG2ctEkQKVki7vOSqaxkv42Mowj1V6PnvuwFCRrR5lChUux1TBskPjfkeTOhqczDMxTw==}
+  string.prototype.trimend@1.0.11:
+    resolution: {integrity: sha512-xjR+CdUkqYW9pRwZa/khArkpEde9ZVFZiim5qyA+99iKmAkn8xHn1YGQPOQ72mj4sOcIES09aG1GjYUfbnLGPg==}
     engines: {node: '>= 0.4'}
 
-  string.prototype.trimstart@1.0.8:
-    resolution: {integrity: sha512-UXSH262CSZY1tfu3G3Secr6uGLCFVPMhIqHjlgCUtCCcgihYc/xKs9djMTMUOb2j1mVSeU8EU6NWc/iQKU6Gfg==}
+  string.prototype.trimstart@1.0.9:
+    resolution: {integrity: sha512-43UjUygANSThV8OMBkOJ5YU5ATYw22o/RU1+NNQXS3iFtvinzm4G2vKuXmzj3V/SoP7DUviwnFsrmOYyGuxlsA==}
     engines: {node: '>= 0.4'}
 
   string_decoder@1.1.1:
@@ -6314,8 +6314,8 @@ packages:
     resolution: {integrity: sha512-xYqdZFUK/VYazNl/oCDYN+3WloWQwMfZxBoiNt6qNyk+xfOdi598muWE42rNZFp1kNOiqW936q5RhUdnpqElSg==}
     engines: {node: '>=18'}
 
-  zod@4.7.3:
-    resolution: {integrity: sha512-N4x3/CJyZ+SUb0j05mCS8dRe/mL6/w+GfKgDUOInZ1SodEziD5XvzyuvjafW3T1zQsOFm0BFiXnY+DzH99U79g==}
+  zod@4.7.4:
+    resolution: {integrity: sha512-Zg2ELt04O4gl2YtJPEsC5je428+/edPpaegUxHdqZ39kj+NrVK3wQVhm10bcAXkr5fRwSLjLrExl6IiUnJnJyA==}
 
 snapshots:
 
@@ -6377,7 +6377,7 @@ snapshots:
       '@types/json-schema': 7.0.15
       js-yaml: 4.4.2
 
-  '@apidevtools/json-schema-ref-parser@16.1.16(@types/json-schema@7.0.15)':
+  '@apidevtools/json-schema-ref-parser@16.1.17(@types/json-schema@7.0.15)':
     dependencies:
       '@types/json-schema': 7.0.15
       js-yaml: 5.7.1
@@ -6398,7 +6398,7 @@ snapshots:
 
   '@apidevtools/swagger-parser@13.1.1(openapi-types@12.1.3)':
     dependencies:
-      '@apidevtools/json-schema-ref-parser': 16.1.16(@types/json-schema@7.0.15)
+      '@apidevtools/json-schema-ref-parser': 16.1.17(@types/json-schema@7.0.15)
       '@apidevtools/openapi-schemas': 2.1.0
       '@apidevtools/swagger-methods': 3.0.2
       '@types/json-schema': 7.0.15
@@ -6423,7 +6423,7 @@ snapshots:
       '@loaderkit/resolve': 1.0.7
       cjs-module-lexer: 1.4.3
       fflate: 0.8.4
-      lru-cache: 11.6.12
+      lru-cache: 11.6.13
       semver: 7.8.6
       typescript: 5.6.1-rc
       validate-npm-package-name: 5.0.1
@@ -6451,7 +6451,7 @@ snapshots:
 
   '@aws-sdk/checksums@3.1003.5':
     dependencies:
-      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/core': 3.982.8
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
@@ -6460,10 +6460,10 @@ snapshots:
   '@aws-sdk/client-s3@3.1204.0':
     dependencies:
       '@aws-sdk/checksums': 3.1003.5
-      '@aws-sdk/core': 3.982.7
-      '@aws-sdk/credential-provider-node': 3.973.8
+      '@aws-sdk/core': 3.982.8
+      '@aws-sdk/credential-provider-node': 3.973.9
       '@aws-sdk/middleware-sdk-s3': 3.972.105
-      '@aws-sdk/signature-v4-multi-region': 3.996.58
+      '@aws-sdk/signature-v4-multi-region': 3.996.59
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/fetch-http-handler': 5.9.0
@@ -6471,7 +6471,7 @@ snapshots:
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/core@3.982.7':
+  '@aws-sdk/core@3.982.8':
     dependencies:
       '@aws-sdk/types': 3.975.5
       '@aws-sdk/xml-builder': 3.972.49
@@ -6479,20 +6479,20 @@ snapshots:
       '@smithy/core': 3.45.0
       '@smithy/signature-v4': 5.9.0
       '@smithy/types': 4.23.0
-      bowser: 2.15.1
+      bowser: 2.15.2
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-env@3.972.97':
+  '@aws-sdk/credential-provider-env@3.972.98':
     dependencies:
-      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/core': 3.982.8
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-http@3.973.7':
+  '@aws-sdk/credential-provider-http@3.973.8':
     dependencies:
-      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/core': 3.982.8
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/fetch-http-handler': 5.9.0
@@ -6500,68 +6500,68 @@ snapshots:
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-ini@3.974.8':
+  '@aws-sdk/credential-provider-ini@3.974.9':
     dependencies:
-      '@aws-sdk/core': 3.982.7
-      '@aws-sdk/credential-provider-env': 3.972.97
-      '@aws-sdk/credential-provider-http': 3.973.7
-      '@aws-sdk/credential-provider-login': 3.973.7
-      '@aws-sdk/credential-provider-process': 3.972.97
-      '@aws-sdk/credential-provider-sso': 3.974.7
-      '@aws-sdk/credential-provider-web-identity': 3.973.7
-      '@aws-sdk/nested-clients': 3.998.15
+      '@aws-sdk/core': 3.982.8
+      '@aws-sdk/credential-provider-env': 3.972.98
+      '@aws-sdk/credential-provider-http': 3.973.8
+      '@aws-sdk/credential-provider-login': 3.973.8
+      '@aws-sdk/credential-provider-process': 3.972.98
+      '@aws-sdk/credential-provider-sso': 3.974.8
+      '@aws-sdk/credential-provider-web-identity': 3.973.8
+      '@aws-sdk/nested-clients': 3.998.16
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/credential-provider-imds': 4.7.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-login@3.973.7':
+  '@aws-sdk/credential-provider-login@3.973.8':
     dependencies:
-      '@aws-sdk/core': 3.982.7
-      '@aws-sdk/nested-clients': 3.998.15
+      '@aws-sdk/core': 3.982.8
+      '@aws-sdk/nested-clients': 3.998.16
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-node@3.973.8':
+  '@aws-sdk/credential-provider-node@3.973.9':
     dependencies:
-      '@aws-sdk/core': 3.982.7
-      '@aws-sdk/credential-provider-env': 3.972.97
-      '@aws-sdk/credential-provider-http': 3.973.7
-      '@aws-sdk/credential-provider-ini': 3.974.8
-      '@aws-sdk/credential-provider-process': 3.972.97
-      '@aws-sdk/credential-provider-sso': 3.974.7
-      '@aws-sdk/credential-provider-web-identity': 3.973.7
+      '@aws-sdk/core': 3.982.8
+      '@aws-sdk/credential-provider-env': 3.972.98
+      '@aws-sdk/credential-provider-http': 3.973.8
+      '@aws-sdk/credential-provider-ini': 3.974.9
+      '@aws-sdk/credential-provider-process': 3.972.98
+      '@aws-sdk/credential-provider-sso': 3.974.8
+      '@aws-sdk/credential-provider-web-identity': 3.973.8
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/credential-provider-imds': 4.7.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-process@3.972.97':
+  '@aws-sdk/credential-provider-process@3.972.98':
     dependencies:
-      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/core': 3.982.8
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-sso@3.974.7':
+  '@aws-sdk/credential-provider-sso@3.974.8':
     dependencies:
-      '@aws-sdk/core': 3.982.7
-      '@aws-sdk/nested-clients': 3.998.15
-      '@aws-sdk/token-providers': 3.1204.0
+      '@aws-sdk/core': 3.982.8
+      '@aws-sdk/nested-clients': 3.998.16
+      '@aws-sdk/token-providers': 3.1205.0
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-web-identity@3.973.7':
+  '@aws-sdk/credential-provider-web-identity@3.973.8':
     dependencies:
-      '@aws-sdk/core': 3.982.7
-      '@aws-sdk/nested-clients': 3.998.15
+      '@aws-sdk/core': 3.982.8
+      '@aws-sdk/nested-clients': 3.998.16
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
@@ -6569,17 +6569,17 @@ snapshots:
 
   '@aws-sdk/middleware-sdk-s3@3.972.105':
     dependencies:
-      '@aws-sdk/core': 3.982.7
-      '@aws-sdk/signature-v4-multi-region': 3.996.58
+      '@aws-sdk/core': 3.982.8
+      '@aws-sdk/signature-v4-multi-region': 3.996.59
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/nested-clients@3.998.15':
+  '@aws-sdk/nested-clients@3.998.16':
     dependencies:
-      '@aws-sdk/core': 3.982.7
-      '@aws-sdk/signature-v4-multi-region': 3.996.58
+      '@aws-sdk/core': 3.982.8
+      '@aws-sdk/signature-v4-multi-region': 3.996.59
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/fetch-http-handler': 5.9.0
@@ -6587,18 +6587,18 @@ snapshots:
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/signature-v4-multi-region@3.996.58':
+  '@aws-sdk/signature-v4-multi-region@3.996.59':
     dependencies:
-      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/core': 3.982.8
       '@aws-sdk/types': 3.975.5
       '@smithy/signature-v4': 5.9.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/token-providers@3.1204.0':
+  '@aws-sdk/token-providers@3.1205.0':
     dependencies:
-      '@aws-sdk/core': 3.982.7
-      '@aws-sdk/nested-clients': 3.998.15
+      '@aws-sdk/core': 3.982.8
+      '@aws-sdk/nested-clients': 3.998.16
       '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
@@ -6952,7 +6952,7 @@ snapshots:
       '@changesets/should-skip-package': 1.0.1
       '@changesets/types': 7.1.0
       '@changesets/write': 1.1.1
-      '@clack/prompts': 1.9.1
+      '@clack/prompts': 1.9.2
       '@manypkg/get-packages': 3.1.0
       '@pnpm/deps.graph-sequencer': 1100.0.1
       cac: 7.1.1
@@ -7020,15 +7020,15 @@ snapshots:
       human-id: 4.2.2
       yaml: 2.9.1
 
-  '@clack/core@1.6.1':
+  '@clack/core@1.6.2':
     dependencies:
       fast-string-width: 3.0.2
       fast-wrap-ansi: 0.2.4
       sisteransi: 2.0.1
 
-  '@clack/prompts@1.9.1':
+  '@clack/prompts@1.9.2':
     dependencies:
-      '@clack/core': 1.6.1
+      '@clack/core': 1.6.2
       fast-string-width: 3.0.2
       fast-wrap-ansi: 0.2.4
       sisteransi: 2.0.1
@@ -7076,7 +7076,7 @@ snapshots:
     dependencies:
       ajv: 8.21.0
       ajv-formats: 3.0.1
-      fast-uri: 4.2.4
+      fast-uri: 4.2.5
 
   '@fastify/deepmerge@3.2.4': {}
 
@@ -7350,11 +7350,11 @@ snapshots:
   '@ljharb/resumer@0.1.3':
     dependencies:
       '@ljharb/through': 2.3.14
-      call-bind: 1.0.9
+      call-bind: 1.0.10
 
   '@ljharb/through@2.3.14':
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
 
   '@lmdb/lmdb-darwin-arm64@3.5.12':
     optional: true
@@ -8319,14 +8319,14 @@ snapshots:
   ajv@8.20.0:
     dependencies:
       fast-deep-equal: 3.1.5
-      fast-uri: 3.1.9
+      fast-uri: 3.1.10
       json-schema-traverse: 1.1.0
       require-from-string: 2.0.2
 
   ajv@8.21.0:
     dependencies:
       fast-deep-equal: 3.1.5
-      fast-uri: 3.1.9
+      fast-uri: 3.1.10
       json-schema-traverse: 1.1.0
       require-from-string: 2.0.2
 
@@ -8380,7 +8380,7 @@ snapshots:
 
   array.prototype.flatmap@1.3.3:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       define-properties: 1.2.1
       es-abstract: 1.24.2
       es-shim-unscopables: 1.1.0
@@ -8388,7 +8388,7 @@ snapshots:
   arraybuffer.prototype.slice@1.0.4:
     dependencies:
       array-buffer-byte-length: 1.0.2
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       define-properties: 1.2.1
       es-abstract: 1.24.2
       es-errors: 1.3.0
@@ -8607,7 +8607,7 @@ snapshots:
     transitivePeerDependencies:
       - supports-color
 
-  bowser@2.15.1: {}
+  bowser@2.15.2: {}
 
   brace-expansion@1.1.22:
     dependencies:
@@ -8629,8 +8629,8 @@ snapshots:
   browserslist@4.30.1:
     dependencies:
       baseline-browser-mapping: 2.11.48
-      caniuse-lite: 1.0.30001837
-      electron-to-chromium: 1.5.521
+      caniuse-lite: 1.0.30001838
+      electron-to-chromium: 1.5.522
       node-releases: 2.0.75
       update-browserslist-db: 1.4.1(browserslist@4.30.1)
 
@@ -8701,7 +8701,7 @@ snapshots:
       es-errors: 1.3.0
       function-bind: 1.1.2
 
-  call-bind@1.0.9:
+  call-bind@1.0.10:
     dependencies:
       call-bind-apply-helpers: 1.0.2
       es-define-property: 1.0.3
@@ -8715,7 +8715,7 @@ snapshots:
 
   call-me-maybe@1.0.2: {}
 
-  caniuse-lite@1.0.30001837: {}
+  caniuse-lite@1.0.30001838: {}
 
   caseless@0.12.0: {}
 
@@ -8737,7 +8737,7 @@ snapshots:
 
   chokidar@5.0.0:
     dependencies:
-      readdirp: 5.1.1
+      readdirp: 5.2.0
 
   chownr@1.1.4:
     optional: true
@@ -8950,7 +8950,7 @@ snapshots:
   deep-equal@2.2.3:
     dependencies:
       array-buffer-byte-length: 1.0.2
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       es-get-iterator: 1.1.3
       get-intrinsic: 1.3.3
       is-arguments: 1.2.0
@@ -8968,15 +8968,15 @@ snapshots:
       which-collection: 1.0.2
       which-typed-array: 1.1.24
 
-  define-data-property@1.1.5:
+  define-data-property@1.1.6:
     dependencies:
       es-define-property: 1.0.3
       es-errors: 1.3.0
-      gopd: 1.2.0
+      gopd: 1.2.1
 
   define-properties@1.2.1:
     dependencies:
-      define-data-property: 1.1.5
+      define-data-property: 1.1.6
       has-property-descriptors: 1.0.3
       object-keys: 1.1.1
 
@@ -9030,7 +9030,7 @@ snapshots:
     dependencies:
       call-bind-apply-helpers: 1.0.2
       es-errors: 1.3.0
-      gopd: 1.2.0
+      gopd: 1.2.1
 
   duplexify@3.7.1:
     dependencies:
@@ -9050,7 +9050,7 @@ snapshots:
 
   ee-first@1.1.1: {}
 
-  electron-to-chromium@1.5.521: {}
+  electron-to-chromium@1.5.522: {}
 
   emoji-regex@10.6.0: {}
 
@@ -9114,7 +9114,7 @@ snapshots:
       array-buffer-byte-length: 1.0.2
       arraybuffer.prototype.slice: 1.0.4
       available-typed-arrays: 1.0.7
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       call-bound: 1.0.4
       data-view-buffer: 1.0.2
       data-view-byte-length: 1.0.2
@@ -9123,13 +9123,13 @@ snapshots:
       es-errors: 1.3.0
       es-object-atoms: 1.1.2
       es-set-tostringtag: 2.1.1
-      es-to-primitive: 1.3.4
+      es-to-primitive: 1.3.5
       function.prototype.name: 1.2.0
       get-intrinsic: 1.3.3
       get-proto: 1.0.1
       get-symbol-description: 1.1.0
       globalthis: 1.0.4
-      gopd: 1.2.0
+      gopd: 1.2.1
       has-property-descriptors: 1.0.3
       has-proto: 1.2.0
       has-symbols: 1.1.0
@@ -9156,9 +9156,9 @@ snapshots:
       safe-regex-test: 1.1.0
       set-proto: 1.0.0
       stop-iteration-iterator: 1.1.0
-      string.prototype.trim: 1.2.11
-      string.prototype.trimend: 1.0.10
-      string.prototype.trimstart: 1.0.8
+      string.prototype.trim: 1.2.12
+      string.prototype.trimend: 1.0.11
+      string.prototype.trimstart: 1.0.9
       typed-array-buffer: 1.0.3
       typed-array-byte-length: 1.0.3
       typed-array-byte-offset: 1.0.5
@@ -9172,7 +9172,7 @@ snapshots:
 
   es-get-iterator@1.1.3:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       get-intrinsic: 1.3.3
       has-symbols: 1.1.0
       is-arguments: 1.2.0
@@ -9199,11 +9199,12 @@ snapshots:
     dependencies:
       hasown: 2.0.4
 
-  es-to-primitive@1.3.4:
+  es-to-primitive@1.3.5:
     dependencies:
+      define-data-property: 1.1.6
       es-abstract-get: 1.0.0
-      es-define-property: 1.0.3
       es-errors: 1.3.0
+      has-property-descriptors: 1.0.3
       is-callable: 1.2.8
       is-date-object: 1.1.0
       is-symbol: 1.1.1
@@ -9364,7 +9365,7 @@ snapshots:
       '@fastify/merge-json-schemas': 0.2.2
       ajv: 8.21.0
       ajv-formats: 3.0.1
-      fast-uri: 4.2.4
+      fast-uri: 4.2.5
       json-schema-ref-resolver: 3.0.1
       rfdc: 1.4.1
 
@@ -9378,9 +9379,9 @@ snapshots:
     dependencies:
       fast-string-truncated-width: 3.0.3
 
-  fast-uri@3.1.9: {}
+  fast-uri@3.1.10: {}
 
-  fast-uri@4.2.4: {}
+  fast-uri@4.2.5: {}
 
   fast-wrap-ansi@0.2.4:
     dependencies:
@@ -9388,7 +9389,7 @@ snapshots:
 
   fastify-plugin@6.0.1: {}
 
-  fastify@5.12.10:
+  fastify@5.12.13:
     dependencies:
       '@fastify/ajv-compiler': 4.0.9
       '@fastify/error': 4.3.0
@@ -9483,7 +9484,7 @@ snapshots:
       package-manager-detector: 1.11.0
       parse-standard-args: 0.7.0
       tinyexec: 1.6.0
-      zod: 4.7.3
+      zod: 4.7.4
 
   forwarded@0.2.0: {}
 
@@ -9509,7 +9510,7 @@ snapshots:
 
   function.prototype.name@1.2.0:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       call-bound: 1.0.4
       es-define-property: 1.0.3
       es-errors: 1.3.0
@@ -9540,7 +9541,7 @@ snapshots:
       function-bind: 1.1.2
       generator-function: 2.0.1
       get-proto: 1.0.1
-      gopd: 1.2.0
+      gopd: 1.2.1
       has-symbols: 1.1.0
       hasown: 2.0.4
       math-intrinsics: 1.1.0
@@ -9589,7 +9590,7 @@ snapshots:
   globalthis@1.0.4:
     dependencies:
       define-properties: 1.2.1
-      gopd: 1.2.0
+      gopd: 1.2.1
 
   globby@11.1.0:
     dependencies:
@@ -9604,7 +9605,7 @@ snapshots:
     dependencies:
       picomatch: 4.0.7
 
-  gopd@1.2.0: {}
+  gopd@1.2.1: {}
 
   got@15.1.0:
     dependencies:
@@ -9671,7 +9672,7 @@ snapshots:
 
   has-dynamic-import@2.1.1:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       call-bound: 1.0.4
       get-intrinsic: 1.3.3
 
@@ -9814,7 +9815,7 @@ snapshots:
 
   is-array-buffer@3.0.5:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       call-bound: 1.0.4
       get-intrinsic: 1.3.3
 
@@ -9904,7 +9905,7 @@ snapshots:
   is-regex@1.2.1:
     dependencies:
       call-bound: 1.0.4
-      gopd: 1.2.0
+      gopd: 1.2.1
       has-tostringtag: 1.0.2
       hasown: 2.0.4
 
@@ -10111,7 +10112,7 @@ snapshots:
       '@fastify/deepmerge': 3.2.4
       cookie: 2.0.2
       process-warning: 5.1.1
-      set-cookie-parser: 4.1.1
+      set-cookie-parser: 4.2.0
 
   lightningcss-android-arm64@1.33.0:
     optional: true
@@ -10228,7 +10229,7 @@ snapshots:
 
   lowercase-keys@4.0.1: {}
 
-  lru-cache@11.6.12: {}
+  lru-cache@11.6.13: {}
 
   lru-cache@7.18.3: {}
 
@@ -10348,10 +10349,10 @@ snapshots:
 
   mock-property@1.1.2:
     dependencies:
-      define-data-property: 1.1.5
+      define-data-property: 1.1.6
       es-errors: 1.3.0
       functions-have-names: 1.2.3
-      gopd: 1.2.0
+      gopd: 1.2.1
       has-property-descriptors: 1.0.3
       hasown: 2.0.4
       isarray: 2.0.5
@@ -10387,7 +10388,7 @@ snapshots:
 
   mutation-server-protocol@0.4.1:
     dependencies:
-      zod: 4.7.3
+      zod: 4.7.4
 
   mutation-testing-elements@3.8.4: {}
 
@@ -10420,7 +10421,7 @@ snapshots:
 
   neo-async@2.6.2: {}
 
-  node-abi@3.108.0:
+  node-abi@3.110.0:
     dependencies:
       semver: 7.8.6
     optional: true
@@ -10496,14 +10497,14 @@ snapshots:
 
   object-is@1.1.6:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       define-properties: 1.2.1
 
   object-keys@1.1.1: {}
 
   object.assign@4.1.7:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       call-bound: 1.0.4
       define-properties: 1.2.1
       es-object-atoms: 1.1.2
@@ -10512,7 +10513,7 @@ snapshots:
 
   object.entries@1.1.9:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       call-bound: 1.0.4
       define-properties: 1.2.1
       es-object-atoms: 1.1.2
@@ -10722,7 +10723,7 @@ snapshots:
     dependencies:
       minimist: 1.2.8
       mkdirp-classic: 0.5.3
-      node-abi: 3.108.0
+      node-abi: 3.110.0
       npm-run-path: 3.1.0
       pump: 3.0.4
       tar-fs: 2.1.6
@@ -10853,7 +10854,7 @@ snapshots:
       process: 0.11.10
       string_decoder: 1.4.0
 
-  readdirp@5.1.1: {}
+  readdirp@5.2.0: {}
 
   ready-resource@1.2.0:
     dependencies:
@@ -10913,7 +10914,7 @@ snapshots:
 
   reflect.getprototypeof@1.0.10:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       define-properties: 1.2.1
       es-abstract: 1.24.2
       es-errors: 1.3.0
@@ -10924,11 +10925,11 @@ snapshots:
 
   regexp.prototype.flags@1.5.4:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       define-properties: 1.2.1
       es-errors: 1.3.0
       get-proto: 1.0.1
-      gopd: 1.2.0
+      gopd: 1.2.1
       set-function-name: 2.0.2
 
   require-addon@1.3.0(bare-url@2.7.0):
@@ -11034,7 +11035,7 @@ snapshots:
 
   safe-array-concat@1.1.4:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       call-bound: 1.0.4
       get-intrinsic: 1.3.3
       has-symbols: 1.1.0
@@ -11129,20 +11130,20 @@ snapshots:
     transitivePeerDependencies:
       - supports-color
 
-  set-cookie-parser@4.1.1: {}
+  set-cookie-parser@4.2.0: {}
 
   set-function-length@1.2.2:
     dependencies:
-      define-data-property: 1.1.5
+      define-data-property: 1.1.6
       es-errors: 1.3.0
       function-bind: 1.1.2
       get-intrinsic: 1.3.3
-      gopd: 1.2.0
+      gopd: 1.2.1
       has-property-descriptors: 1.0.3
 
   set-function-name@2.0.2:
     dependencies:
-      define-data-property: 1.1.5
+      define-data-property: 1.1.6
       es-errors: 1.3.0
       functions-have-names: 1.2.3
       has-property-descriptors: 1.0.3
@@ -11318,27 +11319,26 @@ snapshots:
       is-fullwidth-code-point: 3.0.0
       strip-ansi: 6.0.1
 
-  string.prototype.trim@1.2.11:
+  string.prototype.trim@1.2.12:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       call-bound: 1.0.4
-      define-data-property: 1.1.5
+      define-data-property: 1.1.6
       define-properties: 1.2.1
       es-abstract: 1.24.2
       es-object-atoms: 1.1.2
       has-property-descriptors: 1.0.3
-      safe-regex-test: 1.1.0
 
-  string.prototype.trimend@1.0.10:
+  string.prototype.trimend@1.0.11:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       call-bound: 1.0.4
       define-properties: 1.2.1
       es-object-atoms: 1.1.2
 
-  string.prototype.trimstart@1.0.8:
+  string.prototype.trimstart@1.0.9:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       define-properties: 1.2.1
       es-object-atoms: 1.1.2
 
@@ -11379,7 +11379,7 @@ snapshots:
       '@ljharb/resumer': 0.1.3
       '@ljharb/through': 2.3.14
       array.prototype.every: 1.1.7
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       call-bound: 1.0.4
       deep-equal: 2.2.3
       defined: 1.0.1
@@ -11399,7 +11399,7 @@ snapshots:
       object-keys: 1.1.1
       object.assign: 4.1.7
       resolve: 2.0.0-next.7
-      string.prototype.trim: 1.2.11
+      string.prototype.trim: 1.2.12
 
   tar-fs@2.1.6:
     dependencies:
@@ -11566,26 +11566,26 @@ snapshots:
 
   typed-array-byte-length@1.0.3:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       for-each: 0.3.5
-      gopd: 1.2.0
+      gopd: 1.2.1
       has-proto: 1.2.0
       is-typed-array: 1.1.15
 
   typed-array-byte-offset@1.0.5:
     dependencies:
       available-typed-arrays: 1.0.7
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       for-each: 0.3.5
-      gopd: 1.2.0
+      gopd: 1.2.1
       is-typed-array: 1.1.15
       reflect.getprototypeof: 1.0.10
 
   typed-array-length@1.0.8:
     dependencies:
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       for-each: 0.3.5
-      gopd: 1.2.0
+      gopd: 1.2.1
       is-typed-array: 1.1.15
       possible-typed-array-names: 1.1.0
       reflect.getprototypeof: 1.0.10
@@ -11687,7 +11687,7 @@ snapshots:
       chokidar: 5.0.0
       destr: 2.0.5
       h3: 1.15.11
-      lru-cache: 11.6.12
+      lru-cache: 11.6.13
       node-fetch-native: 1.6.7
       ofetch: 1.5.1
       ufo: 1.6.4
@@ -11700,7 +11700,7 @@ snapshots:
       chokidar: 5.0.0
       destr: 2.0.5
       h3: 1.15.11
-      lru-cache: 11.6.12
+      lru-cache: 11.6.13
       node-fetch-native: 1.6.7
       ofetch: 1.5.1
       ufo: 1.6.4
@@ -11920,11 +11920,11 @@ snapshots:
   which-typed-array@1.1.24:
     dependencies:
       available-typed-arrays: 1.0.7
-      call-bind: 1.0.9
+      call-bind: 1.0.10
       call-bound: 1.0.4
       for-each: 0.3.5
       get-proto: 1.0.1
-      gopd: 1.2.0
+      gopd: 1.2.1
       has-tostringtag: 1.0.2
 
   which@2.0.2:
@@ -11982,4 +11982,4 @@ snapshots:
 
   yoctocolors@2.2.0: {}
 
-  zod@4.7.3: {}
+  zod@4.7.4: {}
