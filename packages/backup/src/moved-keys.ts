@@ -19,7 +19,7 @@ export function movedKeyTest(moves: readonly Move[]): (key: Uint8Array) => boole
     !isHiddenKey(key)
 }
 
-const changesWithin = ({ records, from, to }: PieceChanges): BackupRecord[] => [
+export const changesWithin = ({ records, from, to }: PieceChanges): BackupRecord[] => [
   ...decodeRecords(records).filter(({ time }) => from < time && time <= to),
 ]
 

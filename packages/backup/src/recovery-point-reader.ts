@@ -2,7 +2,6 @@ import { Buffer } from 'node:buffer'
 import { hkdfSync } from 'node:crypto'
 import {
   type BackupRecord,
-  decodeRecords,
   laterSettingsKey,
   type RecordCursor,
   settingsTextIn,
@@ -21,7 +20,7 @@ import { ChangeRuns, type RunOptions } from './change-runs.js'
 import type { PieceChanges } from './change-sort.js'
 import type { RecoveryPoint } from './coverage-policy.js'
 import type { JobPool } from './job-pool.js'
-import { bucketsOfMovedKeys, movedKeyTest, withMovedChanges } from './moved-keys.js'
+import { bucketsOfMovedKeys, changesWithin, movedKeyTest, withMovedChanges } from './moved-keys.js'
 import { MultiMasterMerge } from './multi-master-merge.js'
 import type { MultiMasterPoint } from './multi-master-policy.js'
 import type { NamedSpan } from './object-name-format.js'
@@ -122,9 +121,7 @@ async function* changesOf(
 }
 
 async function* putsIn(pieces: AsyncIterable<PieceChanges>): AsyncGenerator<BackupRecord, undefined> {
-  for await (const { records, from, to } of pieces)
-    for (const record of decodeRecords(records))
-      if (record.kind === 'put' && from < record.time && record.time <= to) yield record
+  for await (const piece of pieces) yield* changesWithin(piece).filter(({ kind }) => kind === 'put')
 }
 
 /**
