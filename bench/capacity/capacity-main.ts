@@ -20,7 +20,7 @@ import {
 } from './capacity-run.js'
 import { traceFlags } from './core-trace.js'
 import { buildStore, dropFromPageCache, residentPercent } from './large-store.js'
-import { highestShare, type Outcome, stolenPercentMax } from './rate-search.js'
+import { highestShare, type Outcome, speedGauge, stolenPercentMax } from './rate-search.js'
 import { requestCosts } from './request-costs.js'
 import {
   firstNodeOf,
@@ -152,19 +152,29 @@ async function measureFrames(): Promise<void> {
 
 type Measure = (trial: LatencyTrial) => Promise<LatencyResult>
 
+/** A server in one state, such as with a dead peer, and its latency trial. */
+interface Setup {
+  readonly server: Subject
+  readonly measure: Measure
+}
+
 /** `rounds` ran at full speed. `coreShare` is the part of a core that the rate found would take at their CPU time. */
 async function searchRate(
   subject: string,
   rounds: readonly Round[],
-  measure: Measure,
-  first?: number,
+  { server, measure }: Setup,
+  { isHttp = false, first }: { isHttp?: boolean; first?: number | undefined } = {},
 ): Promise<number> {
   const highestPerSec = rateOf(rounds)
+  const speedNow = speedGauge(median(rounds.map(mainUsOf)), async () =>
+    mainUsOf(await atFullSpeed(server, Math.min(1, seconds / 8), isHttp ? 1 : 16, isHttp)),
+  )
   const passed = new Map<number, Record<string, number>>()
   const tryShare = async (share: number): Promise<Outcome> => {
     progress(`${subject} at ${share} of its highest rate`)
-    const { hasPassed, figures } = await measure({ perSecond: share * highestPerSec, seconds })
-    report({ bench: 'capacity-trial', subject, share, ...figures })
+    const speed = await speedNow()
+    const { hasPassed, figures } = await measure({ perSecond: share * highestPerSec * speed, seconds, isHttp })
+    report({ bench: 'capacity-trial', subject, share, speed: rounded(speed), ...figures })
     if (hasPassed) passed.set(share, figures)
     // A single trial is no search, so its failure stands.
     return hasPassed ? 'passed' : trials > 1 && figures.stolenPercent! >= stolenPercentMax ? 'spoiled' : 'failed'
@@ -205,12 +215,8 @@ async function warmUpLoads(subject: Subject): Promise<void> {
 }
 
 /** Finds the rates of pipelines and of single HTTP requests, first with all peers, and then after `losePeer`. */
-async function searchLoads(
-  mode: string,
-  subject: Subject,
-  measure: Measure,
-  losePeer: () => Promise<Measure>,
-): Promise<void> {
+async function searchLoads(mode: string, healthy: Setup, losePeer: () => Promise<Setup>): Promise<void> {
+  const subject = healthy.server
   const loads: { name: string; isHttp: boolean; rounds: Round[]; share: number }[] = []
   await warmUpLoads(subject)
   for (const isHttp of [false, true]) {
@@ -224,14 +230,13 @@ async function searchLoads(
       name,
       isHttp,
       rounds: rounds!,
-      share: await searchRate(name, rounds!, (trial) => measure({ ...trial, isHttp })),
+      share: await searchRate(name, rounds!, healthy, { isHttp }),
     })
   }
-  const measureLater = await losePeer()
+  const degraded = await losePeer()
   for (const { name, isHttp, rounds, share } of loads) {
-    const measureLoad: Measure = (trial) => measureLater({ ...trial, isHttp })
-    await searchRate(`${name}, a dead peer`, rounds, measureLoad, share || undefined)
-    await traceTail(`${name}, a dead peer`, rounds, measureLoad)
+    await searchRate(`${name}, a dead peer`, rounds, degraded, { isHttp, first: share || undefined })
+    await traceTail(`${name}, a dead peer`, rounds, (trial) => degraded.measure({ ...trial, isHttp }))
   }
 }
 
@@ -245,32 +250,30 @@ async function measureBucketLoads(): Promise<void> {
     ...(await requestCosts({ strong, 'multi-master': bucket }, { seconds: seconds / 12, warmUpRequests, hasProxy })),
   )
   const [, second, third] = strong.processes
-  const subjectWith = (...peers: NodeProcess[]): Subject => firstNodeOf(strong, bucket.anywhere[0]!.keys, peers)
-  // A trial that fails can end within a second. The long lead-in keeps one disturbance from spoiling several.
-  const measureAt =
-    (subject: Subject): Measure =>
-    (trial) =>
-      measureLatency(subject, { ...trial, leadInSeconds: seconds / 4 })
-  const healthy = subjectWith(second!, third!)
-  await searchLoads('multi-master', healthy, measureAt(healthy), async () => {
+  function setupWith(...peers: NodeProcess[]): Setup {
+    const server = firstNodeOf(strong, bucket.anywhere[0]!.keys, peers)
+    // A trial that fails can end within a second. The long lead-in keeps one disturbance from spoiling several.
+    return { server, measure: (trial) => measureLatency(server, { ...trial, leadInSeconds: seconds / 4 }) }
+  }
+  await searchLoads('multi-master', setupWith(second!, third!), async () => {
     await third!.stop()
     // The others find out, and take over its strong partitions.
     await delay(5000)
-    const degraded = subjectWith(second!)
+    const degraded = setupWith(second!)
     // Hints take other code, which V8 must compile first.
-    await warmUpLoads(degraded)
-    return measureAt(degraded)
+    await warmUpLoads(degraded.server)
+    return degraded
   })
 }
 
 async function measureStrongLoads(): Promise<void> {
   await using member = await startMember(large, nodes)
   await untilWarm(member)
-  const measure = measureOn(member)
-  await searchLoads('strong', member, measure, async () => {
+  const setup = { server: member, measure: measureOn(member) }
+  await searchLoads('strong', setup, async () => {
     member.beginBacklog!()
     await untilBacklog(member)
-    return measure
+    return setup
   })
 }
 
@@ -294,10 +297,11 @@ async function measureMember(): Promise<void> {
   const figures = storeStats(member)
   const found = new Map<number, Round[]>()
   for (const pipeline of [16, 64, 1]) found.set(pipeline, (await roundsOf([member], pipeline))[0]!)
-  await searchRate('caskade', found.get(16)!, measureOn(member, run))
-  await traceTail('caskade', found.get(16)!, measureOn(member, run))
+  const setup = { server: member, measure: measureOn(member, run) }
+  await searchRate('caskade', found.get(16)!, setup)
+  await traceTail('caskade', found.get(16)!, setup.measure)
   member.beginBacklog!()
-  await searchRate('caskade-backlog', found.get(16)!, measureOn(member, run))
+  await searchRate('caskade-backlog', found.get(16)!, setup)
 
   const after = await run.settle()
   const threadsUs = after.cpuUs - after.mainThreadUs - (before.cpuUs - before.mainThreadUs)
@@ -321,7 +325,7 @@ async function measureRedis(): Promise<void> {
   await using redis = await startRedisCopies(keys)
   const [rounds] = await roundsOf([redis])
   reportRounds('member-p16', 'redis', rounds!, { keys })
-  await searchRate('redis', rounds!, (trial) => measureLatency(redis, trial))
+  await searchRate('redis', rounds!, { server: redis, measure: (trial) => measureLatency(redis, trial) })
 }
 
 if (options.loads || rows.includes('alone') || rows.includes('member')) {

@@ -1,6 +1,6 @@
 import { SeededRandom } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
-import { highestShare } from './rate-search.js'
+import { highestShare, speedGauge } from './rate-search.js'
 
 const outcomeOf = (hasPassed: boolean) => (hasPassed ? 'passed' : 'failed')
 
@@ -43,3 +43,11 @@ test.each([0.2, 0.4, 0.6])(
     expect(agreeing).toBeGreaterThanOrEqual(180)
   },
 )
+
+test('the gauge follows a lasting change of speed, but not one slow round', async () => {
+  const timesUs = [10, 10, 10, 40, 10, 10, 20, 20]
+  const speedNow = speedGauge(10, async () => timesUs.shift()!)
+  const speeds = []
+  while (timesUs.length > 0) speeds.push(await speedNow())
+  expect(speeds).toEqual([1, 1, 1, 1, 1, 0.5])
+})

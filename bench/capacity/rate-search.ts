@@ -1,3 +1,5 @@
+import { median } from '../runner/turns.js'
+
 /** Neighbouring trials differ by at least this factor. */
 const stepMin = 1.07
 
@@ -34,4 +36,17 @@ export async function highestShare(
     tried.filter(({ share, hasPassed }) => hasPassed === share <= limit).length
   const passed = tried.flatMap(({ share, hasPassed }) => (hasPassed ? share : []))
   return passed.sort((a, b) => agreeing(b) - agreeing(a) || a - b)[0] ?? 0
+}
+
+/**
+ * The speed of a virtual machine changes by a quarter within minutes. The returned function measures the CPU time of an
+ * operation again, and returns the speed relative to `firstUs`, by the median of the last three times.
+ */
+export function speedGauge(firstUs: number, measureUs: () => Promise<number>): () => Promise<number> {
+  const timesUs: number[] = []
+  return async () => {
+    do timesUs.push(await measureUs())
+    while (timesUs.length < 3)
+    return firstUs / median(timesUs.slice(-3))
+  }
 }
