@@ -10,8 +10,7 @@ import { SteadyRun } from '../cluster/steady-run.js'
 import { inTurns, median, medianBy, medianRatio, option, rounded, startBench } from '../runner/index.js'
 import {
   atFullSpeed,
-  type LatencyResult,
-  type LatencyTrial,
+  type Measure,
   measureLatency,
   measureNodeLatency,
   untilBacklog,
@@ -20,8 +19,9 @@ import {
 } from './capacity-run.js'
 import { traceFlags } from './core-trace.js'
 import { buildStore, dropFromPageCache, residentPercent } from './large-store.js'
-import { highestShare, type Outcome, speedGauge, stolenPercentMax } from './rate-search.js'
+import { highestShare, type Outcome, stolenPercentMax } from './rate-search.js'
 import { requestCosts } from './request-costs.js'
+import { type Baseline, measureBaseline } from './speed-gauge.js'
 import {
   firstNodeOf,
   type NodeSetup,
@@ -45,7 +45,11 @@ const { options, report, progress, save, refuse } = startBench('capacity', {
   partitions: option.count(1024, 'of the cluster', 16, 1024),
   memtableMib: option.count(256, 'the size to which the memtable may grow', 1, 1024),
   seconds: option.amount(60, 'of a latency trial; all other times follow it'),
-  trials: option.count(8, 'of the search for the highest rate with p99 below 10 ms', 0),
+  trials: option.count(
+    8,
+    'of the search for the highest rate with p99 below 10 ms; with --loads, half as many with all peers',
+    0,
+  ),
   trace: option.amountOrZero(
     0,
     'adds a trial at this share of the highest rate, which finds the causes of slow requests',
@@ -150,38 +154,26 @@ async function measureFrames(): Promise<void> {
   reportTimes('frames', 'three nodes', medianRatio(ofMember!, ofThree!, framesOf))
 }
 
-type Measure = (trial: LatencyTrial) => Promise<LatencyResult>
-
-/** A server in one state, such as with a dead peer, and its latency trial. */
-interface Setup {
-  readonly server: Subject
-  readonly measure: Measure
-}
-
 /** `rounds` ran at full speed. `coreShare` is the part of a core that the rate found would take at their CPU time. */
 async function searchRate(
   subject: string,
   rounds: readonly Round[],
-  { server, measure }: Setup,
-  { isHttp = false, first }: { isHttp?: boolean; first?: number | undefined } = {},
+  measure: Measure,
+  { count = trials, first }: { count?: number; first?: number | undefined } = {},
 ): Promise<number> {
   const highestPerSec = rateOf(rounds)
-  const speedNow = speedGauge(median(rounds.map(mainUsOf)), async () =>
-    mainUsOf(await atFullSpeed(server, Math.min(1, seconds / 8), isHttp ? 1 : 16, isHttp)),
-  )
-  const passed = new Map<number, Record<string, number>>()
+  let tableReadPercent: number | undefined
   const tryShare = async (share: number): Promise<Outcome> => {
     progress(`${subject} at ${share} of its highest rate`)
-    const speed = await speedNow()
-    const { hasPassed, figures } = await measure({ perSecond: share * highestPerSec * speed, seconds, isHttp })
-    report({ bench: 'capacity-trial', subject, share, speed: rounded(speed), ...figures })
-    if (hasPassed) passed.set(share, figures)
+    const { hasPassed, figures } = await measure({ perSecond: share * highestPerSec, seconds })
+    report({ bench: 'capacity-trial', subject, share, ...figures })
+    if (hasPassed) tableReadPercent = figures.tableReadPercent
     // A single trial is no search, so its failure stands.
-    return hasPassed ? 'passed' : trials > 1 && figures.stolenPercent! >= stolenPercentMax ? 'spoiled' : 'failed'
+    return hasPassed ? 'passed' : count > 1 && figures.stolenPercent! >= stolenPercentMax ? 'spoiled' : 'failed'
   }
   const share =
-    (await highestShare(trials, tryShare, first)) ??
-    refuse(`The host of this virtual machine has taken its cores in ${trials} trials. Measure when it is less busy`)
+    (await highestShare(count, tryShare, first)) ??
+    refuse(`The host of this virtual machine has taken its cores in ${count} trials. Measure when it is less busy`)
   const cpuUs = median(withThreadsSpread(rounds, 0).map(cpuUsOfRound))
   const coreShare = rounded((share * highestPerSec * cpuUs) / 1e6)
   if (trials > 0)
@@ -191,8 +183,8 @@ async function searchRate(
       highestPerSec,
       share,
       coreShare,
-      opsPerSec: 0,
-      ...passed.get(share),
+      opsPerSec: Math.round(share * highestPerSec),
+      ...(tableReadPercent !== undefined && { tableReadPercent }),
     })
   return share
 }
@@ -215,28 +207,27 @@ async function warmUpLoads(subject: Subject): Promise<void> {
 }
 
 /** Finds the rates of pipelines and of single HTTP requests, first with all peers, and then after `losePeer`. */
-async function searchLoads(mode: string, healthy: Setup, losePeer: () => Promise<Setup>): Promise<void> {
-  const subject = healthy.server
-  const loads: { name: string; isHttp: boolean; rounds: Round[]; share: number }[] = []
-  await warmUpLoads(subject)
+async function searchLoads(
+  mode: string,
+  subject: Subject,
+  measure: Measure,
+  losePeer: () => Promise<Measure>,
+): Promise<void> {
+  const loads: (Baseline & { name: string; share: number })[] = []
+  await using reference = await startStandalone({ ...small, flags: [], keys: Math.min(20_000, small.keys) })
+  for (const server of [reference, subject]) await warmUpLoads(server)
   for (const isHttp of [false, true]) {
     const name = `${mode}, ${isHttp ? 'single HTTP requests' : 'pipelines'}`
-    await atFullSpeed(subject, seconds / 4, isHttp ? 1 : 16, isHttp)
-    const [rounds] = await inTurns([subject], { rounds: 5 }, () =>
-      atFullSpeed(subject, seconds / 8, isHttp ? 1 : 16, isHttp),
-    )
-    reportRounds('load', name, rounds!, {})
-    loads.push({
-      name,
-      isHttp,
-      rounds: rounds!,
-      share: await searchRate(name, rounds!, healthy, { isHttp }),
-    })
+    const { rounds, scaled } = await measureBaseline(subject, reference, { seconds: seconds / 8, isHttp })
+    reportRounds('load', name, rounds, {})
+    // `caskade size` uses only the rates with a dead peer.
+    const share = await searchRate(name, rounds, scaled(measure), { count: Math.ceil(trials / 2) })
+    loads.push({ name, rounds, scaled, share })
   }
-  const degraded = await losePeer()
-  for (const { name, isHttp, rounds, share } of loads) {
-    await searchRate(`${name}, a dead peer`, rounds, degraded, { isHttp, first: share || undefined })
-    await traceTail(`${name}, a dead peer`, rounds, (trial) => degraded.measure({ ...trial, isHttp }))
+  const measureLater = await losePeer()
+  for (const { name, rounds, scaled, share } of loads) {
+    await searchRate(`${name}, a dead peer`, rounds, scaled(measureLater), { first: share || undefined })
+    await traceTail(`${name}, a dead peer`, rounds, scaled(measureLater))
   }
 }
 
@@ -250,30 +241,32 @@ async function measureBucketLoads(): Promise<void> {
     ...(await requestCosts({ strong, 'multi-master': bucket }, { seconds: seconds / 12, warmUpRequests, hasProxy })),
   )
   const [, second, third] = strong.processes
-  function setupWith(...peers: NodeProcess[]): Setup {
-    const server = firstNodeOf(strong, bucket.anywhere[0]!.keys, peers)
-    // A trial that fails can end within a second. The long lead-in keeps one disturbance from spoiling several.
-    return { server, measure: (trial) => measureLatency(server, { ...trial, leadInSeconds: seconds / 4 }) }
-  }
-  await searchLoads('multi-master', setupWith(second!, third!), async () => {
+  const subjectWith = (...peers: NodeProcess[]): Subject => firstNodeOf(strong, bucket.anywhere[0]!.keys, peers)
+  // A trial that fails can end within a second. The long lead-in keeps one disturbance from spoiling several.
+  const measureAt =
+    (subject: Subject): Measure =>
+    (trial) =>
+      measureLatency(subject, { ...trial, leadInSeconds: seconds / 4 })
+  const healthy = subjectWith(second!, third!)
+  await searchLoads('multi-master', healthy, measureAt(healthy), async () => {
     await third!.stop()
     // The others find out, and take over its strong partitions.
     await delay(5000)
-    const degraded = setupWith(second!)
+    const degraded = subjectWith(second!)
     // Hints take other code, which V8 must compile first.
-    await warmUpLoads(degraded.server)
-    return degraded
+    await warmUpLoads(degraded)
+    return measureAt(degraded)
   })
 }
 
 async function measureStrongLoads(): Promise<void> {
   await using member = await startMember(large, nodes)
   await untilWarm(member)
-  const setup = { server: member, measure: measureOn(member) }
-  await searchLoads('strong', setup, async () => {
+  const measure = measureOn(member)
+  await searchLoads('strong', member, measure, async () => {
     member.beginBacklog!()
     await untilBacklog(member)
-    return setup
+    return measure
   })
 }
 
@@ -297,11 +290,10 @@ async function measureMember(): Promise<void> {
   const figures = storeStats(member)
   const found = new Map<number, Round[]>()
   for (const pipeline of [16, 64, 1]) found.set(pipeline, (await roundsOf([member], pipeline))[0]!)
-  const setup = { server: member, measure: measureOn(member, run) }
-  await searchRate('caskade', found.get(16)!, setup)
-  await traceTail('caskade', found.get(16)!, setup.measure)
+  await searchRate('caskade', found.get(16)!, measureOn(member, run))
+  await traceTail('caskade', found.get(16)!, measureOn(member, run))
   member.beginBacklog!()
-  await searchRate('caskade-backlog', found.get(16)!, setup)
+  await searchRate('caskade-backlog', found.get(16)!, measureOn(member, run))
 
   const after = await run.settle()
   const threadsUs = after.cpuUs - after.mainThreadUs - (before.cpuUs - before.mainThreadUs)
@@ -325,7 +317,7 @@ async function measureRedis(): Promise<void> {
   await using redis = await startRedisCopies(keys)
   const [rounds] = await roundsOf([redis])
   reportRounds('member-p16', 'redis', rounds!, { keys })
-  await searchRate('redis', rounds!, { server: redis, measure: (trial) => measureLatency(redis, trial) })
+  await searchRate('redis', rounds!, (trial) => measureLatency(redis, trial))
 }
 
 if (options.loads || rows.includes('alone') || rows.includes('member')) {

@@ -32,9 +32,15 @@ async function checkedRound(subject: Subject, shape: LoadShape, during: () => Pr
 }
 
 /** A closed loop. Without pipelines, more connections are needed to saturate the core. */
-export const atFullSpeed = (subject: Subject, seconds: number, pipeline = 16, isHttp = false): Promise<Round> =>
+export const atFullSpeed = (
+  subject: Subject,
+  seconds: number,
+  pipeline = 16,
+  isHttp = false,
+  reads?: number,
+): Promise<Round> =>
   pinned(subject, () =>
-    checkedRound(subject, { pipeline, isHttp, connections: pipeline === 1 ? 64 : 16 }, forSeconds(seconds)),
+    checkedRound(subject, { pipeline, isHttp, reads, connections: pipeline === 1 ? 64 : 16 }, forSeconds(seconds)),
   )
 
 /** Gives V8 the time to compile the code for a load: it sends so many requests or pipelines, however long that takes. */
@@ -68,6 +74,8 @@ export interface LatencyResult {
   readonly figures: Record<string, number>
   readonly causes: object[]
 }
+
+export type Measure = (trial: LatencyTrial) => Promise<LatencyResult>
 
 /** An HTTP connection has one request in flight, so there must be enough for all that are due within 10 ms. */
 const shapeOf = ({ perSecond, seconds, leadInSeconds = seconds / 12, isHttp = false }: LatencyTrial): LoadShape => ({

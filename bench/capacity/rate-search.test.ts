@@ -1,6 +1,6 @@
 import { SeededRandom } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
-import { highestShare, speedGauge } from './rate-search.js'
+import { highestShare } from './rate-search.js'
 
 const outcomeOf = (hasPassed: boolean) => (hasPassed ? 'passed' : 'failed')
 
@@ -44,10 +44,14 @@ test.each([0.2, 0.4, 0.6])(
   },
 )
 
-test('the gauge follows a lasting change of speed, but not one slow round', async () => {
-  const timesUs = [10, 10, 10, 40, 10, 10, 20, 20]
-  const speedNow = speedGauge(10, async () => timesUs.shift()!)
-  const speeds = []
-  while (timesUs.length > 0) speeds.push(await speedNow())
-  expect(speeds).toEqual([1, 1, 1, 1, 1, 0.5])
+test('sixteen trials agree as often if the limit varies by a quarter, and a stall fails every tenth', async () => {
+  const random = new SeededRandom(2)
+  const search = () =>
+    highestShare(16, async (share) => outcomeOf(!random.chance(0.1) && share <= 0.3 * (0.75 + 0.5 * random.next())))
+  let agreeing = 0
+  for (let pair = 0; pair < 200; pair++) {
+    const [a, b] = [(await search())!, (await search())!]
+    if (Math.abs(a - b) <= Math.max(a, b) / 5) agreeing++
+  }
+  expect(agreeing).toBeGreaterThanOrEqual(180)
 })

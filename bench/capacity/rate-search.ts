@@ -1,5 +1,3 @@
-import { median } from '../runner/turns.js'
-
 /** Neighbouring trials differ by at least this factor. */
 const stepMin = 1.07
 
@@ -9,10 +7,15 @@ export const stolenPercentMax = 1
 /** `spoiled`: it has failed while the host took `stolenPercentMax` or more. */
 export type Outcome = 'passed' | 'failed' | 'spoiled'
 
+interface Tried {
+  readonly share: number
+  readonly hasPassed: boolean
+}
+
 /**
  * Finds the highest share of a rate at which trials pass, or 0. It steps up after a pass and down after a failure, and
- * halves its step at each turn. Unlike a bisection, it recovers from a trial that one stall has spoiled: the result is
- * the passed share that the most trials agree with. A spoiled trial is repeated, but after `trials` of them there is no
+ * halves its step at each turn. Unlike a bisection, it recovers from a trial that one stall has failed, because all
+ * trials count for the result. A spoiled trial is repeated, but after `trials` of them there is no
  * result.
  */
 export async function highestShare(
@@ -20,7 +23,7 @@ export async function highestShare(
   tryShare: (share: number) => Promise<Outcome>,
   first = 0.45,
 ): Promise<number | undefined> {
-  const tried: { share: number; hasPassed: boolean }[] = []
+  const tried: Tried[] = []
   for (let share = first, step = 1.4, spoiled = 0; tried.length < trials;) {
     const outcome = await tryShare(share)
     if (outcome === 'spoiled') {
@@ -32,21 +35,21 @@ export async function highestShare(
     tried.push({ share, hasPassed })
     share = Math.min(1, Math.round(1000 * (hasPassed ? share * step : share / step)) / 1000)
   }
-  const agreeing = (limit: number): number =>
-    tried.filter(({ share, hasPassed }) => hasPassed === share <= limit).length
-  const passed = tried.flatMap(({ share, hasPassed }) => (hasPassed ? share : []))
-  return passed.sort((a, b) => agreeing(b) - agreeing(a) || a - b)[0] ?? 0
+  return limitOf(tried)
 }
 
-/**
- * The speed of a virtual machine changes by a quarter within minutes. The returned function measures the CPU time of an
- * operation again, and returns the speed relative to `firstUs`, by the median of the last three times.
- */
-export function speedGauge(firstUs: number, measureUs: () => Promise<number>): () => Promise<number> {
-  const timesUs: number[] = []
-  return async () => {
-    do timesUs.push(await measureUs())
-    while (timesUs.length < 3)
-    return firstUs / median(timesUs.slice(-3))
-  }
+/** How much the limit varies from trial to trial, as a logarithm, and how many trials a stall fails at any rate. */
+const [blur, stallShare] = [0.1, 0.1]
+
+/** Fits a logistic curve to all trials, by maximum likelihood. The result is at most the highest share that passed. */
+function limitOf(tried: readonly Tried[]): number {
+  const likelihoodOf = (limit: number): number =>
+    tried.reduce((product, { share, hasPassed }) => {
+      const passes = (1 - stallShare) / (1 + (share / limit) ** (1 / blur))
+      return product * (hasPassed ? passes : 1 - passes)
+    }, 1)
+  let best = Math.max(0, ...tried.flatMap(({ share, hasPassed }) => (hasPassed ? share : [])))
+  for (let thousandths = Math.floor(1000 * best); thousandths > 0; thousandths--)
+    if (likelihoodOf(thousandths / 1000) > likelihoodOf(best)) best = thousandths / 1000
+  return best
 }

@@ -24,7 +24,7 @@ export interface LoadShape {
   /** The load runs this long before the round begins. Its latencies do not count, but its operations and CPU time do. */
   readonly leadInSeconds?: number
   /** Default 0.7. */
-  readonly reads?: number
+  readonly reads?: number | undefined
   readonly isTogether?: boolean
   readonly isConditional?: boolean
   readonly command?: Load['command']
