@@ -3,11 +3,11 @@ import { workerData } from 'node:worker_threads'
 import { startGarbageCollection } from './io/garbage-collection.js'
 import { sizeForMemory } from './io/memory-limit.js'
 import { runPostedJob } from './job-run.js'
-import { enableCpuYield } from './jobs/cpu-yield.js'
 import { ThreadGarbage } from './jobs/thread-garbage.js'
 import { jobQueues, type PostedJob, type ThreadStart } from './jobs/worker-pool.js'
 import { dropKernel } from './kernel/kernel.js'
 import type { HashIndexData } from './lsm/table/hash-index.js'
+import { enableCpuYield } from './tools/cpu-yield.js'
 
 // Entry point of a background worker thread, which runs posted jobs one at a time.
 

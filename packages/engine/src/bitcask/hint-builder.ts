@@ -2,7 +2,6 @@ import { viewOf } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { slotCount, slotOfKey } from '../bytes/key-slot.js'
 import { CorruptionError } from '../errors/errors.js'
-import { yieldCpuAt } from '../jobs/cpu-yield.js'
 import {
   align8,
   flagDelete,
@@ -14,6 +13,7 @@ import {
 } from '../log/segment-format.js'
 import { walkFrames } from '../log/segment-frames.js'
 import { recordEnd, recordKeyStart, recordSequence, type SegmentBytes } from '../log/segment-record.js'
+import { yieldCpuAt } from '../tools/cpu-yield.js'
 import { addToSummary, type DataSummary, emptySummary } from './data-summary.js'
 import {
   type DataFileId,

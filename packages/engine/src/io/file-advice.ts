@@ -1,3 +1,4 @@
+import { yieldCpu } from '../tools/cpu-yield.js'
 import type { Descriptor } from './descriptor.js'
 import { installedMmap } from './load-mmap.js'
 
@@ -15,6 +16,8 @@ export function inReadaheadRequests(
   length: number,
   request: (offset: number, length: number) => void,
 ): void {
-  for (let done = 0; done < length; done += requestBytesMax)
+  for (let done = 0; done < length; done += requestBytesMax) {
+    yieldCpu()
     request(offset + done, Math.min(requestBytesMax, length - done))
+  }
 }

@@ -1,4 +1,8 @@
+import { yieldCpu } from '../tools/cpu-yield.js'
 import type { Storage } from './storage.js'
+
+/** A job cannot yield its core inside a read, and the kernel copies this much in a fraction of a millisecond. */
+const pieceBytes = 256 << 10
 
 /**
  * Reads the first `length` bytes of a file, by default all of it, into a new buffer. It avoids a mapping, because
@@ -7,6 +11,9 @@ import type { Storage } from './storage.js'
 export function readWhole(storage: Storage, path: string, length?: number): Uint8Array {
   using file = storage.open(path, false)
   const bytes = new Uint8Array(length ?? file.size)
-  file.read(bytes, 0, bytes.length, 0)
+  for (let at = 0; at < bytes.length; at += pieceBytes) {
+    yieldCpu()
+    file.read(bytes, at, Math.min(pieceBytes, bytes.length - at), at)
+  }
   return bytes
 }

@@ -1,5 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Store } from '../interface/store.js'
+import { inReadaheadRequests } from '../io/file-advice.js'
+import { readWhole } from '../io/read-whole.js'
 import { queueByJobType, queueOf, type StoreJob } from '../job-run.js'
 import { lsmDefaults } from '../lsm/lsm-store.js'
 import { openTable } from '../lsm/open-table.js'
@@ -10,7 +12,7 @@ import { InlineJobs } from '../testing/inline-jobs.js'
 import { openUnwrappedRecordLog } from '../testing/inline-record-log.js'
 import { openInline } from '../testing/inline-store.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'
-import { enableCpuYield } from './cpu-yield.js'
+import { enableCpuYield } from '../tools/cpu-yield.js'
 import { type Job, resultOf } from './job-runner.js'
 import { jobQueues } from './worker-pool.js'
 
@@ -26,10 +28,11 @@ test('only the warm-up of a cold store runs at the priority of requests', () => 
   expect(types.filter((type) => !jobQueues[queueOf({ type })].isLowPriority)).toEqual(['warmup'])
 })
 
+const clock = { nowMs: 0, pauses: 0 }
+
 /** Returns the most pauses that a job of each type has made, if each time slice ends at once. */
 function countPauses(): Map<string, number> {
   const counts = new Map<string, number>()
-  const clock = { nowMs: 0, pauses: 0 }
   onTestFinished(() => void vi.restoreAllMocks())
   vi.spyOn(performance, 'now').mockImplementation(() => (clock.nowMs += 10))
   vi.spyOn(Atomics, 'wait').mockImplementation(() => {
@@ -94,4 +97,21 @@ test('every type of job whose work grows with its input yields the CPU', async (
 
   // The other two make a fixed number of system calls.
   expect(types.filter((type) => !(counts.get(type)! >= 8))).toEqual(['create', 'allocate'])
+})
+
+test('a long read and a long readahead hint yield between their system calls', async () => {
+  const storage = new PowerCutStorage({ mapped: false })
+  const store = await openInline(storage, { tableBytes: 16 << 20 })
+  await store.ingest(records)
+  const path = `/store/${storage.list('/store').find((each) => each.endsWith('.sst'))}`
+  using file = storage.open(path, false)
+  const whole = new Uint8Array(file.size)
+  file.read(whole, 0, whole.length, 0)
+  countPauses()
+  const pauses = vi.mocked(Atomics.wait).mockClear().mock
+  expect(Buffer.compare(readWhole(storage, path), whole)).toBe(0)
+  expect([pauses.calls.length > 1, pauses.calls.length]).toEqual([true, Math.ceil(whole.length / (256 << 10))])
+  const before = pauses.calls.length
+  inReadaheadRequests(0, 1 << 20, () => {})
+  expect(pauses.calls.length - before).toBe(8)
 })

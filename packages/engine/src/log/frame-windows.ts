@@ -1,5 +1,5 @@
-import { yieldCpu } from '../jobs/cpu-yield.js'
 import type { Kernel } from '../kernel/kernel.js'
+import { yieldCpu } from '../tools/cpu-yield.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart, recordHeaderBytes } from './segment-format.js'
 import type { SegmentBytes } from './segment-record.js'
 

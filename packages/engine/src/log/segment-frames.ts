@@ -1,6 +1,6 @@
 import { CorruptionError } from '../errors/errors.js'
-import { yieldCpuAt } from '../jobs/cpu-yield.js'
 import { type Kernel, withKernel } from '../kernel/kernel.js'
+import { yieldCpuAt } from '../tools/cpu-yield.js'
 import { FrameWindows } from './frame-windows.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart, recordHeaderBytes } from './segment-format.js'
 import { recordEnd, recordSequence, type SegmentBytes } from './segment-record.js'

@@ -1,7 +1,7 @@
 import type { Storage } from '../io/storage.js'
-import { yieldCpu } from '../jobs/cpu-yield.js'
 import { throwIfStopping } from '../jobs/job-runner.js'
 import { KernelBuffer, withKernel } from '../kernel/kernel.js'
+import { yieldCpu } from '../tools/cpu-yield.js'
 import { checkInKernel } from './kernel/table-run.js'
 import type { WarmupJob } from './lsm-jobs.js'
 import { openTable } from './open-table.js'

@@ -1,8 +1,8 @@
 import { tagBytes } from '../io/aes-gcm.js'
 import { bytesInUse } from '../io/bytes-in-use.js'
 import type { Storage } from '../io/storage.js'
-import { yieldCpu } from '../jobs/cpu-yield.js'
 import type { Job } from '../jobs/job-runner.js'
+import { yieldCpu } from '../tools/cpu-yield.js'
 
 /** Copies the first `bytes` of a file. */
 export interface CopyJob extends Job<void> {

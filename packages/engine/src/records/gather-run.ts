@@ -4,7 +4,6 @@ import { SliceCopier } from '../bytes/copy-bytes.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
 import { forSalvage } from '../io/unreadable.js'
-import { yieldCpu, yieldCpuAt } from '../jobs/cpu-yield.js'
 import { type Job, throwIfStopping } from '../jobs/job-runner.js'
 import { firstAllocation } from '../log/allocation-policy.js'
 import {
@@ -22,6 +21,7 @@ import { ReadWindow, truncateAfter } from '../log/segment-reader.js'
 import { recordEnd } from '../log/segment-record.js'
 import { nextFrame } from '../log/segment-salvage.js'
 import { segmentPath } from '../manifest/file-names.js'
+import { yieldCpu, yieldCpuAt } from '../tools/cpu-yield.js'
 import { RecordSegment } from './record-segment.js'
 
 /**

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { enableCpuYield, yieldCpu } from '../jobs/cpu-yield.js'
 import { RecordChecksums } from '../lsm/memtable/record-checksums.js'
+import { enableCpuYield, yieldCpu } from '../tools/cpu-yield.js'
 import { dedicateProcess } from './dedicated-process.js'
 
 // These tests switch the process into server mode, which cannot be undone.

@@ -1,6 +1,6 @@
 import type { Storage } from '../../io/storage.js'
-import { yieldCpu } from '../../jobs/cpu-yield.js'
 import { RecordView } from '../../log/record.js'
+import { yieldCpu } from '../../tools/cpu-yield.js'
 import type { SampledRecord, SampleJob } from '../lsm-jobs.js'
 import { openTable } from '../open-table.js'
 import { BlockCache } from '../table/block-cache.js'

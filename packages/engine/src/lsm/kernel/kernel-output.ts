@@ -1,6 +1,6 @@
-import { yieldCpu } from '../../jobs/cpu-yield.js'
 import { type Kernel, KernelBuffer, type KernelHost } from '../../kernel/kernel.js'
 import { derivedKeys } from '../../keys/hidden-key-format.js'
+import { yieldCpu } from '../../tools/cpu-yield.js'
 import type { OpenTable, TableOutput } from '../compaction/table-output.js'
 import type { RangeTombstones } from '../range/range-tombstones.js'
 import { filterBytes } from '../table/bloom-filter.js'

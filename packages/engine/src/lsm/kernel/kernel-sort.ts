@@ -1,7 +1,7 @@
-import { yieldCpu } from '../../jobs/cpu-yield.js'
 import type { Kernel } from '../../kernel/kernel.js'
 import { keyLengthAt, recordHeaderBytes } from '../../log/segment-format.js'
 import { recordKeyStart, type SegmentBytes } from '../../log/segment-record.js'
+import { yieldCpu } from '../../tools/cpu-yield.js'
 
 // Layout of a sort item, which holds a record's next key bytes and its offset. See packages/engine/kernel/sort.ts.
 const itemBytes = 12

@@ -1,7 +1,7 @@
 import { CorruptionError } from '../../errors/errors.js'
-import { yieldCpu } from '../../jobs/cpu-yield.js'
 import { type Kernel, KernelBuffer } from '../../kernel/kernel.js'
 import { RecordView } from '../../log/record.js'
+import { yieldCpu } from '../../tools/cpu-yield.js'
 import type { Compaction } from '../compaction/compaction-run.js'
 import { blockHeaderBytes, decodeRecord, offsetAt } from '../table/block-layout.js'
 import { type BlockRef, newBlockRef } from '../table/block-memory.js'

@@ -1,4 +1,4 @@
-import { yieldCpuAt } from '../../jobs/cpu-yield.js'
+import { yieldCpuAt } from '../../tools/cpu-yield.js'
 
 /**
  * A blocked Bloom filter (Putze, Sanders and Singler, "Cache-, Hash- and Space-Efficient Bloom Filters", 2007). All

@@ -1,4 +1,4 @@
-import { yieldCpuAt } from '../../jobs/cpu-yield.js'
+import { yieldCpuAt } from '../../tools/cpu-yield.js'
 
 /** Maximum share of the cells that are used. A search for a present key then probes 2.5 cells on average. */
 const loadMax = 0.75

@@ -1,5 +1,5 @@
 import { copyBytes, keptCopy } from '../../bytes/copy-bytes.js'
-import { yieldCpuAt } from '../../jobs/cpu-yield.js'
+import { yieldCpuAt } from '../../tools/cpu-yield.js'
 import { putVarint } from './block-layout.js'
 
 /*
