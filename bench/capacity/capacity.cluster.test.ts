@@ -12,7 +12,7 @@ test.skipIf(isRedisMissing)(
     for (const row of capacity.lines.filter((row) => 'mainUsPerOp' in row))
       expect('tableReadPercent' in row, `${row.bench} ${row.subject}`).toBe(row.subject !== 'redis')
     expect(capacity.page).toContain('| server | workload | % of reads from tables |')
-    expect(Object.keys(sizeFiguresOf({ capacity }))).toHaveLength(10)
+    expect(Object.keys(sizeFiguresOf({ capacity }))).toHaveLength(6)
   },
   400_000,
 )

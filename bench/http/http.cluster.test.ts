@@ -6,7 +6,7 @@ import { isWebdisMissing } from './peers.js'
 test.skipIf(isWebdisMissing)('bench http gives its figures to the page and to `caskade size`', async () => {
   const { lines, page } = await run('http', 'http --keys 1000 --warm-up 0 --rounds 1 --seconds 0.1')
   expect(lines.filter((row) => 'budget' in row)).toHaveLength(5)
-  expect(Object.keys(requestFiguresOf({ http: { lines } }))).toHaveLength(4)
+  expect(Object.keys(requestFiguresOf({ http: { lines } }))).toHaveLength(2)
   // The `lww` rows read from the second store of each node.
   for (const row of lines.filter((row) => 'opsPerSec' in row))
     expect('tableReadPercent' in row, `${row.bench}`).toBe(row.subject === 'caskade')

@@ -18,19 +18,16 @@ const lines = [
   })),
   { bench: 'capacity-member-few-keys', keys: 10, mainUsPerOp: 360 },
   { bench: 'capacity-background', threadsUsPerRecord: 77 },
-  { bench: 'capacity-below-10-ms', opsPerSec: 900 },
-  { bench: 'capacity-below-10-ms', subject: 'caskade-backlog', opsPerSec: 800 },
 ].map((row) => ({ subject: 'caskade', ...row }))
 
 test('each of its figures follows from one node of ten', () => {
   expect(
     withSizeFigures(source, { capacity: { lines } })
       .match(/\w+: [\d.]+/g)!
-      .slice(0, 10)
+      .slice(0, 6)
       .join(', '),
   ).toBe(
-    'pipeline1Us: 6400, pipeline16Us: 400, pipeline64Us: 100, nodeRecords: 1000, tenfoldUs: 20, recordUs: 77, ' +
-      'pipelineShare: 0.4, singleShare: 0.4, bucketPipelineShare: 0.4, bucketSingleShare: 0.4',
+    'pipeline1Us: 6400, pipeline16Us: 400, pipeline64Us: 100, nodeRecords: 1000, tenfoldUs: 20, recordUs: 77',
   )
 })
 
@@ -64,7 +61,7 @@ test('each load has the share of a core that it reached with a dead peer', () =>
   })
 })
 
-test('the figures of each load replace those of one node of ten', () => {
+test('the figures of each load are written beside those of one node of ten', () => {
   expect(withSizeFigures(source, { capacity: { lines }, ...loadsWith(0.1, 0.2, 0.3, 0.5) })).toContain(
     'singleShare: 0.2,',
   )

@@ -9,17 +9,15 @@ type Lines = Record<string, { lines: Row[] }>
 
 /** None unless the result has all of them: figures of two machines do not fit together. */
 export function sizeFiguresOf({ capacity }: Lines): Record<string, number> {
-  const figureOf = (name: string, field: string, subject = 'caskade'): number =>
+  const figureOf = (name: string, field: string): number =>
     Number(
-      capacity?.lines.find((row) => row.bench === `capacity-${name}` && row.subject === subject && field in row)?.[
+      capacity?.lines.find((row) => row.bench === `capacity-${name}` && row.subject === 'caskade' && field in row)?.[
         field
       ],
     )
   const mainUsOf = (name: string): number => rounded(figureOf(`member-${name}`, 'mainUsPerOp'), 1)
   const nodeRecords = figureOf('member-p16', 'keys')
   const addedUs = Math.max(0, mainUsOf('p16') - mainUsOf('few-keys'))
-  const busyUs = figureOf('below-10-ms', 'opsPerSec', 'caskade-backlog') * figureOf('member-p16', 'cpuUsPerOp')
-  const share = rounded(busyUs / 1e6)
   const figures = {
     pipeline1Us: mainUsOf('p1'),
     pipeline16Us: mainUsOf('p16'),
@@ -27,10 +25,6 @@ export function sizeFiguresOf({ capacity }: Lines): Record<string, number> {
     nodeRecords,
     tenfoldUs: rounded(addedUs / Math.log10(nodeRecords / figureOf('member-few-keys', 'keys'))),
     recordUs: figureOf('background', 'threadsUsPerRecord'),
-    pipelineShare: share,
-    singleShare: share,
-    bucketPipelineShare: share,
-    bucketSingleShare: share,
   }
   return Object.values(figures).some(Number.isNaN) ? {} : figures
 }
@@ -90,7 +84,7 @@ export function bucketFiguresOf({
   return Object.fromEntries(Object.entries(figures).filter(([, figure]) => !Number.isNaN(figure)))
 }
 
-/** What requests to any node and over HTTP cost, each relative to its baseline in the same run. */
+/** What requests to any node and HTTP batches cost, each relative to its baseline in the same run. */
 export function requestFiguresOf({ cluster, http }: Lines): Record<string, number> {
   const timesOf = (result: Lines[string] | undefined, name: string, baseline: string): number =>
     Number(result?.lines.find(({ bench, bestPeer }) => bench === name && bestPeer === baseline)?.cpuTimes)
@@ -100,9 +94,7 @@ export function requestFiguresOf({ cluster, http }: Lines): Record<string, numbe
     anyNodePipeline1Times: anyNodeTimesAt(1),
     anyNodePipeline16Times: anyNodeTimesAt(16),
     anyNodePipeline64Times: anyNodeTimesAt(64),
-    httpSingleTimes: timesOf(http, 'strong-http', 'strong-redis'),
     httpBatchTimes: timesOf(http, 'strong-batch', 'strong-pipeline'),
-    bucketHttpSingleTimes: timesOf(http, 'lww-http', 'lww-redis'),
     bucketHttpBatchTimes: timesOf(http, 'lww-batch', 'lww-pipeline'),
   }
   return Object.fromEntries(Object.entries(figures).filter(([, figure]) => !Number.isNaN(figure)))
@@ -133,7 +125,5 @@ export function withSizeFigures(source: string, results: Lines): string {
     ...loadFiguresOf(results),
     ...memoryFiguresOf(results),
   }
-  // No trial has passed.
-  if (figures.pipelineShare === 0) return source
   return source.replace(/^ {2}(\w+): ([\d.]+),$/gm, (_, name, old) => `  ${name}: ${figures[name] ?? old},`)
 }

@@ -20,12 +20,12 @@ export const measured = {
   /**
    * The share of its core that a node can use with p99 below 10 ms while a peer is dead: for pipelines of 16 and for
    * single HTTP requests, in a strong and in a multi-master bucket.
-   * Written by `npm run -s bench -- capacity --loads --save`. Without that result, all have the share of strong pipelines.
+   * Written by `npm run -s bench -- capacity --loads --save`.
    */
-  pipelineShare: 0.21,
-  singleShare: 0.21,
-  bucketPipelineShare: 0.21,
-  bucketSingleShare: 0.21,
+  pipelineShare: 0.44,
+  singleShare: 0.42,
+  bucketPipelineShare: 0.15,
+  bucketSingleShare: 0.25,
   /**
    * CPU time per record of a backup, a restore and a partition copy, either summed over all nodes or in the CLI process
    * (`…CommandUs`).
@@ -53,12 +53,12 @@ export const measured = {
   anyNodePipeline64Times: 1.97,
   /**
    * CPU time per key over HTTP, relative to the Redis port. Single keys are compared with unpipelined commands, and
-   * batches of 100 with pipelines of 16. Written by `npm run -s bench -- http --save`. For single keys, the result of
-   * `capacity --loads` takes precedence.
+   * batches of 100 with pipelines of 16. Written by `npm run -s bench -- http --save`, and for single keys by
+   * `capacity --loads --save`.
    */
-  httpSingleTimes: 1.69,
+  httpSingleTimes: 1.23,
   httpBatchTimes: 0.9,
-  bucketHttpSingleTimes: 1.36,
+  bucketHttpSingleTimes: 1.09,
   bucketHttpBatchTimes: 0.89,
   /**
    * CPU time per record to back up, restore or copy a multi-master bucket.
