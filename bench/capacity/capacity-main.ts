@@ -35,6 +35,7 @@ import {
 const { options, report, progress, save, refuse } = startBench('capacity', {
   rows: option.someOf(['alone', 'frames', 'member', 'redis'], 'see above'),
   loads: option.flag('instead of the rows: the rate with p99 below 10 ms for each mode, with pipelines and HTTP'),
+  modes: option.someOf(['multi-master', 'strong'], 'with --loads; a saved result needs both'),
   keys: option.count(
     50_000_000,
     'records of the node; each needs 400 bytes of disk and 200 of memory',
@@ -218,7 +219,8 @@ async function searchLoads(
   for (const server of [reference, subject]) await warmUpLoads(server)
   for (const isHttp of [false, true]) {
     const name = `${mode}, ${isHttp ? 'single HTTP requests' : 'pipelines'}`
-    const { rounds, scaled } = await measureBaseline(subject, reference, { seconds: seconds / 8, isHttp })
+    const baseline = { seconds: seconds / 8, isHttp, hasRealPeers: mode === 'multi-master' }
+    const { rounds, scaled } = await measureBaseline(subject, reference, baseline)
     reportRounds('load', name, rounds, {})
     // `caskade size` uses only the rates with a dead peer.
     const share = await searchRate(name, rounds, scaled(measure), { count: Math.ceil(trials / 2) })
@@ -320,14 +322,14 @@ async function measureRedis(): Promise<void> {
   await searchRate('redis', rounds!, (trial) => measureLatency(redis, trial))
 }
 
-if (options.loads || rows.includes('alone') || rows.includes('member')) {
+if ((options.loads && options.modes.includes('strong')) || rows.includes('alone') || rows.includes('member')) {
   progress('building the store')
   await buildStore(await builder.start(), runOf(builder), keys)
 }
 const load = '12-byte keys, 100-byte values of which half compresses, uniform, 70 % reads'
 if (options.loads) {
-  await measureBucketLoads()
-  await measureStrongLoads()
+  if (options.modes.includes('multi-master')) await measureBucketLoads()
+  if (options.modes.includes('strong')) await measureStrongLoads()
   save(
     { strong: `one of ${nodes} nodes, whose peers are stand-ins`, 'multi-master': 'one of three nodes', load },
     'loads',
