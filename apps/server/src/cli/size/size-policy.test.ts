@@ -250,8 +250,8 @@ test('multi-master keys cost more at the leaders, but single HTTP requests at an
   const times = (clients: object) =>
     cpuUsPerOp(1, 0, 3, 'multi-master', clients) / cpuUsPerOp(1, 0, 3, 'strong', clients)
   expect(times({})).toBeCloseTo(measured.bucketPipeline1Times, 1)
-  // Nine nodes measure 0.95: see docs/internals/sizing-model.md#multi-master-buckets.
-  expect(Math.abs(times({ isHttp: true, entryNodes: 9 }) - 0.95)).toBeLessThan(0.1)
+  // Nine nodes measure 1.07: see docs/internals/sizing-model.md#multi-master-buckets.
+  expect(Math.abs(times({ isHttp: true, entryNodes: 9 }) - 1.07)).toBeLessThan(0.1)
 })
 
 test.for(['strong', 'multi-master'] as const)('larger HTTP batches cost less for each key, up to 100: %s', (kind) => {
