@@ -26,9 +26,7 @@ test('each of its figures follows from one node of ten', () => {
       .match(/\w+: [\d.]+/g)!
       .slice(0, 6)
       .join(', '),
-  ).toBe(
-    'pipeline1Us: 6400, pipeline16Us: 400, pipeline64Us: 100, nodeRecords: 1000, tenfoldUs: 20, recordUs: 77',
-  )
+  ).toBe('pipeline1Us: 6400, pipeline16Us: 400, pipeline64Us: 100, nodeRecords: 1000, tenfoldUs: 20, recordUs: 77')
 })
 
 test('a part of a run changes none of them', () => {
