@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { caskadePath } from '@caskade/server/processes'
 import { NodeProcess, programOf, startCaskadeCluster, withBucket } from '../cluster/caskade-cluster.js'
-import { cpuUsOfRound, type Round, withThreadsSpread } from '../cluster/rounds.js'
+import { cpuUsOfRound, mainUsOf, type Round, withThreadsSpread } from '../cluster/rounds.js'
 import { keysMax } from '../cluster/scale-records.js'
 import { SteadyRun } from '../cluster/steady-run.js'
 import { inTurns, median, medianBy, medianRatio, option, rounded, startBench } from '../runner/index.js'
@@ -87,7 +87,6 @@ const builder = new NodeProcess(programOf(against), config)
 const large = { ...small, keys, store: builder.directory }
 
 const warmUpRequests = Math.min(100_000, keys / 20)
-const mainUsOf = ({ mainUs }: Round): number => mainUs
 const framesOf = ({ frames, n }: Round): number => frames / n
 const rateOf = (rounds: readonly Round[]): number => Math.round(median(rounds.map(({ opsPerSec }) => opsPerSec)))
 const warmUp = (subject: Subject): Promise<Round> => atFullSpeed(subject, seconds / 4)

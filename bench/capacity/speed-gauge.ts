@@ -1,6 +1,6 @@
 // The speed of a virtual machine can change by half within a minute, and the search for a rate takes several. So each
 // trial's rate is scaled by the speed of a reference server, which the measured server's state does not affect.
-import type { Round } from '../cluster/rounds.js'
+import { mainUsOf, type Round } from '../cluster/rounds.js'
 import { inTurns, median, medianRatio, rounded } from '../runner/index.js'
 import { atFullSpeed, type Measure } from './capacity-run.js'
 import type { Subject } from './subjects.js'
@@ -11,8 +11,6 @@ export interface Baseline {
   /** Makes trials run this load, at a rate that is corrected for the machine's change of speed since `rounds`. */
   scaled(measure: Measure): Measure
 }
-
-const mainUsOf = ({ mainUs }: Round): number => mainUs
 
 /** The sender's and the server's time for an operation, which show the speeds of both cores, as a geometric mean. */
 const bothCoresUsOf = ({ mainUs, machine, opsPerSec }: Round): number =>

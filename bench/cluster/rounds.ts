@@ -165,12 +165,11 @@ export async function runTrials(
   seconds: number,
 ): Promise<Map<Trial, Round[]>> {
   for (const { subject, shape } of trials) await load(subject.cluster, shape, forSeconds(seconds / 3))
-  const found = await inTurns(
-    trials,
-    { rounds, spreadsOf: spreadsToFirst(({ mainUs }: Round) => mainUs) },
-    ({ subject, shape }) => runRound(subject.cluster, shape, forSeconds(seconds)),
+  const found = await inTurns(trials, { rounds, spreadsOf: spreadsToFirst(mainUsOf) }, ({ subject, shape }) =>
+    runRound(subject.cluster, shape, forSeconds(seconds)),
   )
   return new Map(trials.map((trial, i) => [trial, withThreadsSpread(found[i]!, trial.subject.threadsUsPerWrite)]))
 }
 
+export const mainUsOf = ({ mainUs }: Round): number => mainUs
 export const cpuUsOfRound = ({ mainUs, threadsUs }: Round): number => mainUs + threadsUs
