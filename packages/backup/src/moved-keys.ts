@@ -19,9 +19,8 @@ export function movedKeyTest(moves: readonly Move[]): (key: Uint8Array) => boole
     !isHiddenKey(key)
 }
 
-export const changesWithin = ({ records, from, to }: PieceChanges): BackupRecord[] => [
-  ...decodeRecords(records).filter(({ time }) => from < time && time <= to),
-]
+export const changesWithin = ({ records, from, to }: PieceChanges): IteratorObject<BackupRecord, undefined> =>
+  decodeRecords(records).filter(({ time }) => from < time && time <= to)
 
 /** Adds the strong changes of the moved keys to the multi-master changes, as states and in the order of their commits. */
 export async function* withMovedChanges(
@@ -37,7 +36,7 @@ export async function* withMovedChanges(
     for await (const piece of strong) {
       while (readTo < piece.to) {
         const { done, value } = await pieces.next()
-        if (!done) pending = pending.concat(changesWithin(value))
+        if (!done) pending = pending.concat(changesWithin(value).toArray())
         readTo = done ? Number.POSITIVE_INFINITY : value.to
       }
       const states = changesWithin(piece)
@@ -45,6 +44,7 @@ export async function* withMovedChanges(
         .map((each) =>
           each.kind === 'put' ? stateRecord(each.key, encodeRecords([{ ...each, time: 0 }]), each.time) : each,
         )
+        .toArray()
         .concat(pending.filter(({ time }) => time <= piece.to))
       pending = pending.filter(({ time }) => time > piece.to)
       yield { ...piece, records: encodeRecords(states.sort((a, b) => a.time - b.time)) }
