@@ -4,6 +4,6 @@ import { join } from 'node:path'
 import { root } from './pnpm.mjs'
 
 const to = join(root, 'apps/server/dist/manual')
-const pages = ['docs/**/*.md', '{CHANGELOG,KNOWN-ISSUES,SECURITY}.md', '{apps,packages}/*/README.md']
+const pages = ['docs/**/*.md', '{CHANGELOG,SECURITY}.md', '{apps,packages}/*/README.md']
 rmSync(to, { recursive: true, force: true })
 for (const page of globSync(pages, { cwd: root })) cpSync(join(root, page), join(to, page))

@@ -18,7 +18,6 @@ const topPages = [
   'ARCHITECTURE.md',
   'CHANGELOG.md',
   'CONTRIBUTING.md',
-  'KNOWN-ISSUES.md',
   'SECURITY.md',
 ].map(withText)
 /** Files outside the source tree, with comments or alert texts that may name a page. */

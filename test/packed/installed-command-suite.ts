@@ -116,7 +116,7 @@ export function installedCommandSuite(project: string, packages: string): void {
     test('prints each page of the manual that a message names', async () => {
       const pages = pagesNamedInMessages(root)
       expect(pages).not.toEqual([])
-      pages.push('../../packages/caskade/README.md', '../KNOWN-ISSUES.md', '../CHANGELOG.md')
+      pages.push('../../packages/caskade/README.md', '../SECURITY.md', '../CHANGELOG.md')
       for (const page of pages) expect(await caskade(`manual ${page}`), page).toMatch(/^#+ .+\n\n./)
     })
 

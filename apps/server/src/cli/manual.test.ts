@@ -25,7 +25,7 @@ test.each([
   ['../../packages/caskade/README.md', 'packages/caskade/README.md'],
   ['../level/README.md', 'packages/level/README.md'],
   ['../../apps/loadgen/README.md', 'apps/loadgen/README.md'],
-  ['../KNOWN-ISSUES.md', 'KNOWN-ISSUES.md'],
+  ['../CHANGELOG.md', 'CHANGELOG.md'],
   ['SECURITY', 'SECURITY.md'],
 ])('manual finds a page outside docs/ as %s', async (name, path) => {
   const out = readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8')

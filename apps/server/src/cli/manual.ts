@@ -21,7 +21,7 @@ const pagesMatching = (...patterns: string[]): string[] =>
 /** The pages of `docs/`, and then the pages for users that are outside it. Each is named by its path from there. */
 const pageNames = (): string[] => [
   ...pagesMatching('**/*.md'),
-  ...pagesMatching('../{CHANGELOG,KNOWN-ISSUES,SECURITY}.md', '../{apps,packages}/*/README.md'),
+  ...pagesMatching('../{CHANGELOG,SECURITY}.md', '../{apps,packages}/*/README.md'),
 ]
 
 const readPage = (page: string): string => readFileSync(join(directory, page), 'utf8')
