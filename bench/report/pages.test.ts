@@ -16,7 +16,7 @@ const page = manual + diagnostics
 
 test('the docs have the figures of the results: `npm run -s bench -- docs` writes them', () => {
   for (const text of [page, readme, design]) expect(text).toBe(withFigures(text, results))
-  expect(readme.match(/^\| \*\*\d/gm)).toHaveLength(6)
+  expect(readme.match(/^\| \*\*\d/gm)).toHaveLength(8)
   expect(readme.match(/\*\*0\.\d+ ×.*slower/g)).toHaveLength(2)
 })
 

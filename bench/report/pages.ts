@@ -101,6 +101,18 @@ const headlines: [result: string, row: RegExp, figure: (row: Row) => string, tex
   ['redis', /^redis-set-p16 caskade $/, rateText, 'one server: `SET` of strings, from 50 clients in pipelines of 16'],
   ['redis', /^redis-get-p16 caskade redis$/, speedText, 'the speed of Redis, for `GET` under the same load'],
   [
+    'http',
+    /^one-http caskade webdis$/,
+    speedText,
+    'the speed of webdis in front of Redis, for single HTTP requests to one server, by CPU time',
+  ],
+  [
+    'http',
+    /^one-http caskade one-redis$/,
+    speedText,
+    "the speed of that server's single Redis commands, for those HTTP requests, by CPU time",
+  ],
+  [
     'peers',
     /^put caskade-lsm \w/,
     speedText,

@@ -42,11 +42,11 @@ function run(subject: string, storeName: string, count: number): EmbedStats {
 
 function startLines(subject: string, { import: load, open, close }: EmbedStats): (Measurement | OpenClose)[] {
   return [
-    { bench: 'import', subject, n: starts, p50Us: Math.round(load.us), cpuUsPerOp: Math.round(load.cpuUs) },
+    { bench: 'import', subject, n: 1, p50Us: Math.round(load.us), cpuUsPerOp: Math.round(load.cpuUs) },
     {
       bench: 'open-close',
       subject,
-      n: starts,
+      n: 1,
       p50Us: Math.round(open.us + close.us),
       openUs: Math.round(open.us),
       closeUs: Math.round(close.us),

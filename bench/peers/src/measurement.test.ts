@@ -32,3 +32,10 @@ test('stores in turns have their median round, and each ratio the spread of its 
   expect(found.lines.map(({ opsPerSec }) => opsPerSec)).toEqual([40, 1, 20])
   expect(found.comparisons).toEqual([{ bench: 'put', subject: 'ours', bestPeer: 'fast', ratio: 2, spreadPercent: 10 }])
 })
+
+test('a single round has no spread', async () => {
+  const found = await compareInTurns(['caskade-lsm', 'lmdb'], { rounds: 1, isOurs: ours }, (subject) => [
+    { bench: 'put', subject, n: 1, opsPerSec: ours(subject) ? 30 : 10 },
+  ])
+  expect(found.comparisons).toEqual([{ bench: 'put', subject: 'caskade-lsm', bestPeer: 'lmdb', ratio: 3 }])
+})

@@ -83,10 +83,12 @@ export async function compareInTurns<Line extends Measurement>(
       const others = byName.get(nameOf({ ...comparison, subject: comparison.bestPeer }))!
       // A store that failed in some round has fewer.
       const ours = byName.get(nameOf(comparison))!.slice(0, others.length)
+      if (ours.length === 1) return comparison
       return { ...comparison, spreadPercent: spreadPercent(ratiosOf(ours, others, score)) }
     })
     return { lines, comparisons }
   }
-  const spreadsOf = (found: Line[][][]): number[] => resultOf(found).comparisons.map((each) => each.spreadPercent!)
+  const spreadsOf = (found: Line[][][]): number[] =>
+    resultOf(found).comparisons.flatMap((each) => each.spreadPercent ?? [])
   return resultOf(await inTurns(stores, { rounds, spreadsOf }, measure))
 }
