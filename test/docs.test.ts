@@ -13,13 +13,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 const withText = (path: string) => ({ path, text: read(path) })
 const tree = readSourceTree(root)
-const topPages = [
-  'README.md',
-  'ARCHITECTURE.md',
-  'CHANGELOG.md',
-  'CONTRIBUTING.md',
-  'SECURITY.md',
-].map(withText)
+const topPages = ['README.md', 'ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md'].map(withText)
 /** Files outside the source tree, with comments or alert texts that may name a page. */
 const otherFiles = globSync(['deploy/*.*', 'deploy/Dockerfile', '.ci/*', '.github/workflows/*', '*.{ts,yaml}'], {
   cwd: root,
