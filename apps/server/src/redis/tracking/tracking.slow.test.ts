@@ -309,7 +309,8 @@ describe.each(routes)('$route', ({ node, other }) => {
   test('many keys are dropped over several turns, and are tracked again meanwhile', async () => {
     const { pipeline, all, last, writer, until } = await connect()
     const keys = Array.from({ length: 9000 }, newKey)
-    await pipeline(['MGET', ...keys])
+    // The nodes share a thread. One long read could cost the leader its lease, which invalidates its keys.
+    for (let i = 0; i < keys.length; i += 500) await pipeline(['MGET', ...keys.slice(i, i + 500)])
     await all('CLIENT TRACKING OFF', 'CLIENT TRACKING ON', `GET ${keys.at(-1)}`)
     await writer.all(`SET ${keys.at(-2)} 1`, `SET ${keys.at(-1)} 1`)
     expect(await until(keys.at(-1)!)).toEqual([keys.at(-1)])
