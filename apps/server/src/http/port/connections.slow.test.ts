@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../../node.js'
+import { freshMs } from '../../routing/request/response-limits.js'
 import { fastPollOptions, metric, pollMetric, untilClosing } from '../../testing/port-waits.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { deployments, rawExchange, temporaryDirectory } from '../../testing/test-node.js'
@@ -104,6 +105,8 @@ describe.each(deployments)('$where', ({ testNode }) => {
           async () => (await inMemory()) >= (i + 1) * 6 * 1024 * 1024 || (await evicted()) > 0,
           fastPollOptions,
         )
+        // Until then the client does not count as slow, and the node would refuse the read instead.
+        await sleep(freshMs)
         const response = await fetch(`${url}/api/v1/kv/big`, { headers: { accept: 'application/octet-stream' } })
         expect((await response.arrayBuffer()).byteLength).toBe(6 * 1024 * 1024)
       }
