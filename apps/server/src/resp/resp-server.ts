@@ -195,6 +195,7 @@ export class RespServer {
         runtime: router.runtime,
         slotMap: (isTls) => this.#node.slotMap(isTls),
         canServe: () => this.#node.config.refusal === undefined && localMember?.isCutOff !== true,
+        reachesQuorum: async () => localMember?.reachesQuorum() ?? true,
       }),
       notifications,
       effects: router.effects,

@@ -128,6 +128,17 @@ test('a node that is cut off closes the connections that it cannot serve, after 
   expect([await idle.last('PING'), await listener.last('PING')]).toEqual(['+PONG', '*2 pong'])
 })
 
+test('a node finds that it reaches no quorum before its failure detector does', async () => {
+  const cluster = await createTestCluster({ nodes: 3 })
+  onTestFinished(() => cluster.close())
+  const [first, second] = [1, 2].map((number) => cluster.node(number).server.clusterParts!.localMember)
+  await expect.poll(() => first!.reachesQuorum()).toBe(true)
+  cluster.partition(1, { silent: true })
+  expect(first!.isInMinority).toBe(false)
+  expect(await first!.reachesQuorum()).toBe(false)
+  await expect.poll(() => second!.reachesQuorum()).toBe(true)
+})
+
 test('a member that has lost its data names nobody', async () => {
   const { start, peer, empty } = await fixedNodes()
   const join = [0, 1, 2].map(peer)

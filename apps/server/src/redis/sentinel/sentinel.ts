@@ -33,6 +33,8 @@ export interface SentinelSources {
   slotMap(isTls: boolean): SlotMap
   /** Returns false if this node is isolated from its cluster or has lost its data. */
   canServe(): boolean
+  /** Asks the peers whether this node is connected now. `canServe` notices an isolation only seconds later. */
+  reachesQuorum(): Promise<boolean>
 }
 
 interface MasterHistory {
@@ -111,8 +113,9 @@ export class Sentinel {
   }
 
   /**
-   * Publishes `+switch-master` after a delay, provided that `to` is still the master then. An outdated message would
-   * mislead Jedis, which follows the last message from any Sentinel without querying again.
+   * Publishes `+switch-master` after a delay, provided that `to` is still the master then, and that this node does not
+   * take the old one for dead because it is isolated itself. A wrong message would mislead Jedis, which follows the last
+   * message from any Sentinel without querying again.
    */
   #announceLater(isTls: boolean, to: SlotNode, listeners: readonly SentinelListener[]): void {
     const history = this.#histories.get(isTls)!
@@ -120,10 +123,12 @@ export class Sentinel {
       history.announced = to
       return
     }
-    this.#sources.runtime.after(switchDelayMs, () => {
+    this.#sources.runtime.after(switchDelayMs, async () => {
+      const isIsolated = !(await this.#sources.reachesQuorum())
       if (this.#listeners.size > 0) this.refresh(isTls)
       const from = history.announced
       if (history.current?.number !== to.number || from.number === to.number) return
+      if (isIsolated && this.#listeners.size > 0) return this.#announceLater(isTls, to, listeners)
       history.announced = to
       for (const each of listeners)
         each.notify(switchChannel, `${this.name} ${addressFor(each, from)} ${addressFor(each, to)}`)

@@ -156,6 +156,13 @@ export class LocalMember {
     return strong.dead.length > 0 && isMinority(topology, [member, ...strong.livingOthers])
   }
 
+  /** Whether enough peers respond now for most keys. Unlike `isInMinority`, it does not wait for the failure detector. */
+  async reachesQuorum(): Promise<boolean> {
+    const responding = await this.peers.responding()
+    const { topology, member } = this.node
+    return topology === undefined || !isMinority(topology, [member, ...responding])
+  }
+
   /**
    * Runs a read of the local replica. Returns `undefined` if the read hit corruption that is being healed, in which
    * case another replica must answer.

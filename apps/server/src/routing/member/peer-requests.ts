@@ -47,6 +47,14 @@ export class PeerRequests {
     return responses.filter((response) => response !== undefined)
   }
 
+  /** Returns the live peers that respond in time. They need no handler, because an unknown request gets an empty response. */
+  async responding(): Promise<number[]> {
+    const { node, livingOthers } = this.#cluster
+    const ping = Buffer.from(JSON.stringify({ about: 'ping' }))
+    const responses = await Promise.all(livingOthers.map((other) => node.ask(other, ping, peerTimeoutMs)))
+    return livingOthers.filter((_, i) => responses[i] !== undefined)
+  }
+
   /** Returns the encoded response to a peer's request, or `undefined` if it is unknown, as from a later release. */
   answer(bytes: Uint8Array): Uint8Array | undefined {
     const request = JSON.parse(Buffer.from(bytes).toString()) as { about: string }
