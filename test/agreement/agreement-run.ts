@@ -2,6 +2,7 @@ import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hybridTimeOf, wallMsOf } from '@caskade/engine'
+import { clockTimeOf, storeTimeOf } from '@caskade/engine/internal'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { StoredRecords } from '../support/stored-records.js'
 import { BackupCopy } from './backup-copy.js'
@@ -129,7 +130,11 @@ export class AgreementRun implements AsyncDisposable {
     this.#mayLose = false
 
     await backup.compare('the records', await backup.reach(endMs), this.contents, { withIndexes: true })
-    if (await backup.isOffered(busyMs)) await backup.compare('the change stream', busyMs, whileBusy)
+    // A restore takes a moment by the clock. If the clock showed it twice, it may mean the other time.
+    const steps = deployment.clockSteps
+    const shownMs = clockTimeOf(steps, busyMs)
+    if (storeTimeOf(steps, shownMs) === busyMs && (await backup.isOffered(shownMs)))
+      await backup.compare('the change stream', shownMs, whileBusy)
     this.#moments.push([quietMs, this.contents])
     for (const [ms, contents] of new Set([this.#moments.at(-1)!, random.pick(this.#moments.slice(-3))]))
       if (await backup.isOffered(ms)) await backup.compare('the writes that were acknowledged then', ms, contents)

@@ -1,5 +1,5 @@
 import type { Database } from '@caskade/backup'
-import type { StoreHistory, StoreIndexes } from '@caskade/engine'
+import type { ClockSteps, StoreHistory, StoreIndexes } from '@caskade/engine'
 import type { StoredRecords } from '../support/stored-records.js'
 import type { Copies } from './copies.js'
 import type { Operation, Route } from './operations.js'
@@ -37,6 +37,7 @@ export interface Deployment extends AsyncDisposable {
   copy(copies: Copies): Promise<void>
   /** For all clocks, or for some. 0 sets all right. */
   setClockError(ms: number): void
+  readonly clockSteps: ClockSteps
 }
 
 export const isPassing = (error: unknown): boolean =>

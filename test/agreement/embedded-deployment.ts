@@ -5,6 +5,7 @@ import type { Database } from '@caskade/backup'
 import {
   type BatchOperation,
   CaskadeError,
+  type ClockSteps,
   type Durability,
   historyOf,
   indexesOf,
@@ -101,6 +102,10 @@ export class EmbeddedDeployment implements Deployment {
 
   setClockError(ms: number): void {
     this.#clockErrorMs = ms
+  }
+
+  get clockSteps(): ClockSteps {
+    return this.#store.clock.steps
   }
 
   get history(): StoreHistory {

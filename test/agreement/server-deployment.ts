@@ -1,7 +1,7 @@
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Client, connect } from '@caskade/client'
-import type { StoreHistory, StoreIndexes } from '@caskade/engine'
+import type { ClockSteps, StoreHistory, StoreIndexes } from '@caskade/engine'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { createTestCluster, type TestCluster, type TestClusterNode } from '@caskade/server/testing'
 import { latin1, recordsOfServer, type StoredRecords } from '../support/stored-records.js'
@@ -126,6 +126,10 @@ export class ServerDeployment implements Deployment {
   setClockError(ms: number): void {
     const nodes = ms === 0 || this.#random.chance(0.3) ? this.#cluster.nodes : [this.#anyLeader()]
     for (const { number } of nodes) this.#clockErrorsMs.set(number, ms)
+  }
+
+  get clockSteps(): ClockSteps {
+    return this.#cluster.nodes[0]!.server.store.clock.steps
   }
 
   get history(): StoreHistory {

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { piecesBetween } from './chain-policy.js'
-import { chooseRecoveryPoint, endOfMs, pruneBefore } from './coverage-policy.js'
+import { chooseRecoveryPoint, dateOf, datesOfSpan, endOfMs, pruneBefore } from './coverage-policy.js'
 import { baseName, contentsOf, partName, pieceName, type RepositoryContents } from './object-name-format.js'
 
 const startMs = Date.UTC(2027, 0)
@@ -109,4 +109,34 @@ test('a moment that is not covered names the nearest ones, and the newest is not
   expect(() => chooseRecoveryPoint(contentsWith([[0, 1]], pieces), undefined)).toThrow(
     pieceName(timeOf(10), timeOf(20)),
   )
+})
+
+test('up to its end, a span lists exactly the moments that a restore accepts, whatever the clock did', async () => {
+  const anySteps = fc
+    .uniqueArray(fc.tuple(fc.nat(40), fc.nat(8)), { selector: ([ms]) => ms, maxLength: 4 })
+    .map((steps) => steps.sort(([a], [b]) => a - b).map(([ms, offsetMs]) => ({ atMs: startMs + ms, offsetMs })))
+  await fc.assert(
+    fc.property(anySteps, fc.integer({ min: 10, max: 20 }), fc.integer({ min: 20, max: 35 }), (steps, from, to) => {
+      const contents = { ...contentsWith([[from - 1, from]], [[from - 1, to]]), clockSteps: steps }
+      const listed = datesOfSpan(steps, { from: timeOf(from), to: timeOf(to) })
+      const endMs = dateOf(steps, timeOf(to)).getTime()
+      for (const ms of points.map((each) => startMs + each)) {
+        const restore = expect(() => chooseRecoveryPoint(contents, ms))
+        if (listed.some((span) => +span.from <= ms && ms <= +span.to)) restore.not.toThrow()
+        else if (ms <= endMs) restore.toThrow(/cannot be restored|--inexact/)
+      }
+    }),
+    { numRuns: 500 },
+  )
+})
+
+test('a span has a hole where a clock that was behind skipped moments on its return', () => {
+  const steps = [
+    { atMs: startMs + 10, offsetMs: 5 },
+    { atMs: startMs + 20, offsetMs: 0 },
+  ]
+  expect(datesOfSpan(steps, { from: timeOf(1), to: timeOf(30) })).toEqual([
+    { from: new Date(startMs + 1), to: new Date(startMs + 14) },
+    { from: new Date(startMs + 20), to: new Date(startMs + 30) },
+  ])
 })

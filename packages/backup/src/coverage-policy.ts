@@ -88,6 +88,28 @@ export function exactSpans(span: TimeSpan, unsure: readonly TimeSpan[]): TimeSpa
 export const restorableSpans = (contents: RepositoryContents): TimeSpan[] =>
   mergeSpans(completeBases(contents).flatMap((each) => exactSpans(each, each.chain.unsure)))
 
+/**
+ * Returns a span by the clock, without the moments that a restore would not find in it: those that the clock skipped,
+ * or showed again outside the span.
+ */
+export function datesOfSpan(steps: ClockSteps, span: TimeSpan): { from: Date; to: Date }[] {
+  const [firstMs, lastMs] = [lastCompleteMs(span.from), lastCompleteMs(span.to)]
+  const isInSpan = (clockMs: number): boolean => {
+    const ms = storeTimeOf(steps, clockMs)
+    return storeTimesOf(steps, clockMs).length > 0 && firstMs <= ms && ms <= lastMs
+  }
+  // The result of `isInSpan` changes only at these times.
+  const edges = [firstMs, lastMs + 1, ...steps.map(({ atMs }) => atMs)]
+    .flatMap((ms) => [ms, ...steps.map(({ offsetMs }) => ms - offsetMs)])
+    .filter((ms) => ms <= clockTimeOf(steps, lastMs) + 1)
+    .sort((a, b) => a - b)
+  const ranges = edges.slice(1).map((to, i) => ({ from: edges[i]!, to }))
+  return mergeSpans(ranges.filter(({ from, to }) => from < to && isInSpan(from))).map(({ from, to }) => ({
+    from: new Date(from),
+    to: new Date(to - 1),
+  }))
+}
+
 const refusal = (message: string) => new BackupError('CASKADE_NO_SUCH_MOMENT', message)
 
 /**

@@ -20,6 +20,7 @@ import {
   chooseRecoveryPoint,
   completeBases,
   dateOf,
+  datesOfSpan,
   expiryOffsetMs,
   gapAfter,
   isoTimeOf,
@@ -90,7 +91,7 @@ export async function listBackup(target: string, options: TargetOptions = {}): P
   const datesOf = (spans: readonly TimeSpan[]) =>
     spans.map(({ from, to }) => ({ from: dateOf(steps, from), to: dateOf(steps, to) }))
   return {
-    spans: datesOf(restorableSpans(contents)),
+    spans: restorableSpans(contents).flatMap((span) => datesOfSpan(steps, span)),
     bases: [...new Set(complete.map(({ base }) => base))].map(({ to }) => dateOf(steps, to)),
     unsure: datesOf(usableBases(contents).at(-1)?.chain.unsure ?? []),
     ...(point && mayHaveMultiMaster(contents, point.base)
