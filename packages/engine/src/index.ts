@@ -34,7 +34,7 @@ export {
 } from './database/collections/collection-format.js'
 export * from './database/collections/collection-json.js'
 export * from './database/collections/members.js'
-export { isRedoKey, redoKey, redoManifestVersion } from './database/collections/redo-format.js'
+export { hasRedoMark, isRedoKey, redoKey, redoManifestVersion } from './database/collections/redo-format.js'
 export * from './database/collections/sorted-members.js'
 export * from './database/collections/stored-collections.js'
 export * from './database/collections/stream.js'

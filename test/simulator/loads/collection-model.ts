@@ -4,10 +4,12 @@ import {
   type BorrowedRecord,
   collectionTypeOf,
   damagedCollections,
+  hasRedoMark,
   hiddenSpace,
   inSpace,
   isOfCollection,
   pageKey,
+  redoKey,
   type Store,
   storedCollection,
   valueTag,
@@ -15,7 +17,7 @@ import {
 import { bytesOf, textOf } from './index-commands.js'
 import { hasExpired } from './index-model.js'
 
-/** The heads, pages and owner records of one partition. */
+/** The heads, pages, redo records and owner records of one partition. */
 export class CollectionRecords {
   readonly #records = new Map<string, BorrowedRecord>()
 
@@ -82,7 +84,12 @@ export class CollectionRecords {
       const prefix = collection.pagesPrefix
       if (prefix === undefined || hasExpired(head, nowMs)) continue
       reached.add(textOf(inSpace(prefix, hiddenSpace.owner)))
-      for (const page of collection.pageNumbers()) reached.add(textOf(pageKey(prefix, page)))
+      for (const page of collection.pageNumbers()) {
+        const name = textOf(pageKey(prefix, page))
+        const { bytes, valueStart, valueEnd } = this.#records.get(name)!
+        reached.add(name)
+        if (hasRedoMark(bytes, valueStart, valueEnd)) reached.add(textOf(redoKey(prefix, page)))
+      }
     }
     const unreached: string[] = []
     for (const [key, { tag }] of this.#records) if (tag === valueTag.page && !reached.has(key)) unreached.push(key)
