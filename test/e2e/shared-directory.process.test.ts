@@ -50,7 +50,7 @@ test('a server reads what open() of the package caskade has written, and the oth
   expect(Object.fromEntries(db.entries())).toEqual({
     text: 'é😀',
     json: { name: 'Ada', tags: [1, null] },
-    number: '8',
+    number: 8,
     bytes: Buffer.from([0, 255]),
     cut: 'half \ud83d',
     session: 'x',
