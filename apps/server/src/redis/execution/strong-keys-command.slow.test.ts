@@ -252,6 +252,7 @@ test('a read in another database confirms the keys of that database, and accepts
 test('a command whose key names exceed a transaction is refused without effect', async () => {
   const names = named(150).map((key) => key.padEnd(60_000, 'x'))
   for (const key of names.slice(0, 5)) await writer.call('SET', key, 'v')
+  insistOnVersions()
   expect(await reader.call('EXISTS', ...names)).toBe(':5\r\n')
   expect(await reader.call('DEL', ...names)).toMatch(/^-ERR .* name 8 MiB of keys.*nothing was written: split it/)
   expect(await reader.call('DEL', ...names.slice(0, 100))).toBe(':5\r\n')
