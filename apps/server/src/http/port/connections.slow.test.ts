@@ -9,6 +9,7 @@ import { freshMs } from '../../routing/request/response-limits.js'
 import { fastPollOptions, metric, pollMetric, untilClosing } from '../../testing/port-waits.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { deployments, rawExchange, temporaryDirectory } from '../../testing/test-node.js'
+import { ByteBudget } from './byte-budget.js'
 
 const value = Buffer.alloc(1024 * 1024, 'x')
 const getBig = 'GET /api/v1/kv/big HTTP/1.1\r\nhost: localhost\r\naccept: application/octet-stream\r\n\r\n'
@@ -97,6 +98,13 @@ describe.each(deployments)('$where', ({ testNode }) => {
       const { node, url } = await testNode({ valueBytesMax: 6 * 1024 * 1024, httpLimits: { bytesInFlightMax: 1 } })
       // Use a value that is larger than the kernel's socket buffers.
       await putBig(node, 6 * 1024 * 1024)
+      // Judge at a time when the stuck clients count as slow. Before that, the node refuses further reads instead.
+      const { hasRoomFor } = ByteBudget.prototype
+      using _ = vi.spyOn(ByteBudget.prototype, 'hasRoomFor').mockImplementation(function (this: ByteBudget, bytes) {
+        const laterMs = performance.now() + freshMs
+        using _ = vi.spyOn(performance, 'now').mockReturnValue(laterMs)
+        return hasRoomFor.call(this, bytes)
+      })
       const evicted = () => metric(node.http.port, 'caskade_http_clients_evicted_total')
       for (let i = 0; i < 10 && (await evicted()) === 0; i++) {
         stuckClient(node.http.port, getBig)
@@ -105,8 +113,6 @@ describe.each(deployments)('$where', ({ testNode }) => {
           async () => (await inMemory()) >= (i + 1) * 6 * 1024 * 1024 || (await evicted()) > 0,
           fastPollOptions,
         )
-        // Until then the client does not count as slow, and the node would refuse the read instead.
-        await sleep(freshMs)
         const response = await fetch(`${url}/api/v1/kv/big`, { headers: { accept: 'application/octet-stream' } })
         expect((await response.arrayBuffer()).byteLength).toBe(6 * 1024 * 1024)
       }
