@@ -59,7 +59,7 @@ const { options, report, progress, save, refuse } = startBench('capacity', {
 })
 const rows = options.loads ? [] : options.rows
 const { keys, nodes, partitions, seconds, trials, trace, against } = options
-if (options.modes.length < 2 && process.argv.includes('--save')) refuse('--save needs both modes')
+if (options.modes.length < 2 && options.save) refuse('--save needs both modes')
 const { bavail, bsize } = statfsSync(tmpdir())
 if (bavail * bsize < keys * 400) refuse(`${tmpdir()} needs ${Math.ceil((keys * 400) / 1e9)} GB of free space`)
 const isMissing = (command: string, flag = '--version'): boolean => spawnSync(command, [flag]).status !== 0

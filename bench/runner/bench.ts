@@ -5,7 +5,7 @@ import { helpOf, type Options, option, parseOptions, type ValuesOf } from './opt
 import { textTables } from './text-tables.js'
 
 export interface Bench<Values> {
-  options: Values
+  options: Values & { readonly save: boolean }
   /** Prints rows of the result: as JSON at once, or as tables when the process ends. */
   report(...rows: object[]): void
   /** Tells a person what is measured now. */
@@ -47,7 +47,7 @@ export function startBench<Own extends Options>(name: string, own: Own): Bench<V
     if (!options.json && lines.length > 0) console.log(`${describeRun(run)}\n\n${textTables(lines)}`)
   })
   return {
-    options: options as ValuesOf<Own>,
+    options: options as Bench<ValuesOf<Own>>['options'],
     refuse,
     report(...rows) {
       lines.push(...rows)
