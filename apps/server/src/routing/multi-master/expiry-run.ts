@@ -18,7 +18,7 @@ export interface ExpiryRequest extends QuorumRequest {
 
 /**
  * Executes a change of expiry as a conditional write (docs/internals/cluster/conditions.md#changes-of-expiry). It uses a quorum read
- * and a quorum write instead if a node does not respond and the bucket needs no majority of nodes.
+ * and a quorum write instead if the leader or a majority does not respond, and the bucket needs no majority.
  */
 export class ExpiryRun extends QuorumRun {
   readonly #deps: ExpiryDeps

@@ -539,12 +539,15 @@ describe('between nodes', () => {
 
   test.each([
     [[], true],
-    [[3], false],
-    [[4], false],
-    [[5], true],
-  ])('with the slow members %j, the replicas of a key and of its leader seem prompt: %s', (slow, isPrompt) => {
+    [[1], false],
+    [[2], true],
+    [[3, 4, 5], true],
+    [[2, 3], false],
+    [[2, 4], false],
+  ])('with the slow members %j, the leader of a key and both majorities seem prompt: %s', (slow, isPrompt) => {
     const { conditional } = Object.assign(new Rig(), { slow })
-    expect(conditional.seemPrompt({} as MultiMasterBucket, Buffer.from('k'))).toBe(isPrompt)
+    const bucket = { replication: { n: 3 } } as MultiMasterBucket
+    expect(conditional.seemPrompt(bucket, Buffer.from('k'))).toBe(isPrompt)
   })
 
   test('a write is sent again only if it has not run', async () => {

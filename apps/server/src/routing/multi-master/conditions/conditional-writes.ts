@@ -1,4 +1,4 @@
-import { conditionalQuorum, defaultNodeConfig, respondsLater } from '@caskade/cluster/internal'
+import { conditionalQuorum, defaultNodeConfig, majority, respondsLater } from '@caskade/cluster/internal'
 import { ownedCopy } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { RequestError } from '../../../keyspace/request-error.js'
@@ -52,18 +52,22 @@ export class ConditionalWrites implements CommandRunner {
     const partition = localMember.partitionOf(key, 0, key.length)
     if (localMember.node.strong?.works(partition) !== true) return false
     const dead = localMember.node.strong?.dead ?? []
-    const replicas = this.#deps.bucketKeys.localRecords(bucket).readers(partition)
-    const needed = Math.min(conditionalQuorum(bucket.replication), replicas.length)
-    return replicas.filter((each) => !dead.includes(each)).length >= needed
+    return this.#hasQuorum(bucket, partition, (member) => !dead.includes(member))
   }
 
-  /** Whether all replicas of the key, and of the strong partition that has its leader, are expected to answer at once. */
+  /** Whether the key's leader, and majorities of its strong partition and of the key's replicas, are expected to answer at once. */
   seemPrompt(bucket: MultiMasterBucket, key: Uint8Array): boolean {
     const { node } = this.#localMember
-    const { bucketKeys } = this.#deps
     const partition = this.#localMember.partitionOf(key, 0, key.length)
-    const { owners } = node.topology!.rows[partition]!.at(-1)!
-    return [...owners, ...bucketKeys.localRecords(bucket).readers(partition)].every((each) => node.isResponsive(each))
+    const { leader, owners } = node.topology!.rows[partition]!.at(-1)!
+    const responds = (member: number): boolean => node.isResponsive(member)
+    const canLead = responds(leader) && owners.filter(responds).length >= majority(owners.length)
+    return canLead && this.#hasQuorum(bucket, partition, responds)
+  }
+
+  #hasQuorum(bucket: MultiMasterBucket, partition: number, counts: (member: number) => boolean): boolean {
+    const replicas = this.#deps.bucketKeys.localRecords(bucket).readers(partition)
+    return replicas.filter(counts).length >= Math.min(conditionalQuorum(bucket.replication), replicas.length)
   }
 
   /** Runs the write at its leader. Rejects with a `RequestError`. */
