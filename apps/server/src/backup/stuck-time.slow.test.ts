@@ -159,6 +159,22 @@ test('meanwhile, nodes serve reads, and refuse writes and moves. They open once 
   expect([server.store.clock.offsetMs, await integer(server, 'PEXPIRETIME', 'lww:key')]).toEqual([0, expiresAt])
 })
 
+test('a node that is taken for dead when the others get the offset has it as soon as it opens', async () => {
+  const { cluster, first, start, expectPostponed, expectResumed } = await stuckCluster(2)
+  const halt = haltAtChange(4, 'after')
+  await start()
+  await halt.reached
+  const { clusterParts, store } = cluster.node(2).server
+  const opened = Promise.withResolvers<number>()
+  clusterParts!.localMember.catalogListeners.push((catalog) => catalog?.loading ?? opened.resolve(store.clock.offsetMs))
+  const living = vi.spyOn(first().clusterParts!.localMember, 'livingOthers', 'get').mockReturnValue([])
+  halt.release()
+  expect(await opened.promise).toBe(first().store.clock.offsetMs)
+  living.mockRestore()
+  await expectResumed()
+  await expectPostponed(storeKeys)
+})
+
 test('if the rewrite fails, each node tries once, and the cluster stays open', async () => {
   const { cluster, first, start, expectPostponed, expectResumed } = await stuckCluster(2)
   const opened = haltAtChange(6, 'after')

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { gates, presentMembers, protocolOf } from '@caskade/cluster/internal'
-import type { CatalogLoading } from '@caskade/engine'
+import type { Catalog, CatalogLoading } from '@caskade/engine'
 import { type TaskRound, until } from '@caskade/engine/internal'
 import { rangeUnder } from '../keyspace/keys.js'
 import { RequestError } from '../keyspace/request-error.js'
@@ -54,6 +54,7 @@ export class StuckTime {
   #isResuming = false
   /** Each attempt closes the cluster and postpones keys further, so a process begins none after a failure. */
   #hasFailed = false
+  #catalog: Catalog | undefined
 
   constructor(router: Router, member: LocalMember, gate: ClosureGate, log: LogEvent) {
     this.#router = router
@@ -61,6 +62,8 @@ export class StuckTime {
     this.#gate = gate
     this.#log = log
     member.peers.handlers.set(about, (request: TimeRequest) => this.#answer(request))
+    this.#catalog = router.env.catalog
+    router.env.onChange((catalog) => this.#adopt(catalog))
   }
 
   /** Call it before clients can connect. A cluster of one node has resumed when it resolves. */
@@ -93,13 +96,25 @@ export class StuckTime {
     return this.#memberCount === 1 || (isUpgraded && this.#leadOf(stuckMs) > waitedMsMax)
   }
 
+  /** A member that was taken for dead has missed the offset, and must have it before it accepts a write again. */
+  #adopt(catalog: Catalog | undefined): void {
+    const { loading, lastLoadingId } = this.#catalog ?? {}
+    this.#catalog = catalog
+    if (loading?.kind === 'time' && catalog?.lastLoadingId !== lastLoadingId && this.#member.node.stuckMs > 0)
+      this.#takeOffset(progressOf(loading).leadMs)
+  }
+
+  #takeOffset(leadMs: number): void {
+    const { time, now } = this.#member.node.clusterClock
+    const clockMs = now() - time.offsetMs
+    time.raise(clockMs + leadMs, clockMs)
+  }
+
   #answer({ leadMs }: TimeRequest): TimeState | undefined {
     const { node } = this.#member
-    const { time, now } = node.clusterClock
     // The node has only just started, or has not yet learned that the upgrade is finished.
-    if (time.isHeld && node.stuckMs === 0) return undefined
-    const clockMs = now() - time.offsetMs
-    if (leadMs !== undefined) time.raise(clockMs + leadMs, clockMs)
+    if (node.clusterClock.time.isHeld && node.stuckMs === 0) return undefined
+    if (leadMs !== undefined) this.#takeOffset(leadMs)
     return {
       member: node.member!,
       stuckMs: node.stuckMs,
@@ -132,7 +147,7 @@ export class StuckTime {
   async #resume(stuckMs: number, previous: CatalogLoading | undefined, round: TaskRound): Promise<void> {
     const id = randomBytes(6).toString('hex')
     const start: Progress = { leadMs: this.#leadOf(stuckMs), bucket: '', after: '' }
-    const progress: Progress = previous === undefined ? start : JSON.parse(previous.plan!)
+    const progress = previous === undefined ? start : progressOf(previous)
     await this.#replaceMark(previous?.id, markOf(id, progress))
     if (this.#mark?.id !== id) return
     const { leadMs } = progress
@@ -153,7 +168,7 @@ export class StuckTime {
     const haveResumed = async (): Promise<boolean> => (await this.#ask({ about, leadMs })) !== undefined
     if (!(await until(this.#router.runtime, resumeWait, haveResumed)))
       throw new RequestError('CASKADE_UNAVAILABLE', 'a node does not answer')
-    await this.#replaceMark(id, undefined)
+    await this.#replaceMark(id, undefined, { lastLoadingId: id })
   }
 
   /** Resolves once all expiries are durably postponed, and throws if the run `id` has lost the mark. */
@@ -190,9 +205,13 @@ export class StuckTime {
   }
 
   /** Does nothing unless the catalog has the mark of the run `id`, or none if that is `undefined`. */
-  async #replaceMark(id: string | undefined, loading: CatalogLoading | undefined): Promise<void> {
+  async #replaceMark(
+    id: string | undefined,
+    loading: CatalogLoading | undefined,
+    other?: Partial<Catalog>,
+  ): Promise<void> {
     const { env } = this.#router
-    await env.change((catalog) => (catalog.loading?.id === id ? { ...catalog, loading } : catalog), true)
+    await env.change((catalog) => (catalog.loading?.id === id ? { ...catalog, ...other, loading } : catalog), true)
     await env.spread()
   }
 
@@ -204,6 +223,8 @@ export class StuckTime {
     await round.pause()
   }
 }
+
+const progressOf = ({ plan }: CatalogLoading): Progress => JSON.parse(plan!)
 
 const markOf = (id: string, progress: Progress): CatalogLoading => ({
   kind: 'time',
