@@ -6,6 +6,7 @@ import type { TargetNode } from '@caskade/server/verify'
 import { type Database, open } from 'caskade'
 
 const keyCount = 3000
+const keysAtOnce = 200
 /** The entry of the records that never change, so that each query must find all of them. */
 const steadyValue = -1
 const steadyCount = 200
@@ -51,7 +52,9 @@ export class IndexedRecords {
   async start(): Promise<void> {
     await using db = await open(urlOf(this.#nodes()), patiently)
     const { prefix } = this.#definition
-    await Promise.all(Array.from({ length: keyCount }, (_, i) => db.put(prefix + i, { n: [i % 50] })))
+    // All at once would silence a slow node for so long that the client gives up on its multi-master writes.
+    for (let at = 0; at < keyCount; at += keysAtOnce)
+      await Promise.all(Array.from({ length: keysAtOnce }, (_, i) => db.put(prefix + (at + i), { n: [(at + i) % 50] })))
     await Promise.all(Array.from({ length: steadyCount }, (_, i) => db.put(`${prefix}s${i}`, { n: [steadyValue] })))
     await db.createIndex(`lasting-${this.#kind}`, this.#definition)
     this.#loops = Promise.all([
