@@ -42,7 +42,7 @@ export class LocalMember {
   readonly clock: () => number
   readonly runtime: Runtime
   readonly partitionCount: number
-  /** Called with the catalog (database-wide settings) of each new topology, before `node.topology` is updated. */
+  /** Called with the catalog (database-wide settings) of each new topology. Except for the first, `node.topology` already has it. */
   readonly catalogListeners: ((catalog: Catalog | undefined) => void)[] = []
   /** Called when this standalone node begins to join a cluster. */
   onJoining: (() => void) | undefined
